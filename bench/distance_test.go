@@ -17,13 +17,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
@@ -205,9 +205,9 @@ func (c *distantCluster) measure() (rate float64, p50 time.Duration) {
 func (c *distantCluster) run(number int64) bool {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
-	ref := leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(fmt.Sprintf("%032x", number))}
+	ref := api.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(fmt.Sprintf("%032x", number))}
 	input, _ := json.Marshal(distantNoise(c.bytes * 3 / 4)) // cannot fail; Base64 adds a third
-	in, err := c.leader[history.SlotOf(ref.Hub, ref.ID)].Runs().Execute(ctx, leader.StartRequest{
+	in, err := c.leader[history.SlotOf(ref.Hub, ref.ID)].Runs().Execute(ctx, api.StartRequest{
 		Instance: ref, Execution: history.ExecutionID(ref.ID), Name: "distant", Input: input,
 	})
 	if err != nil || in.Status != history.Completed {

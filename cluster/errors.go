@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
@@ -14,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/shell"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Errors of [Start] and [Recover], and causes given to [Config].OnFatal. The wrapping error
@@ -74,10 +74,10 @@ func LimitSearch(ctx context.Context, d time.Duration) context.Context {
 	return route.LimitSearch(ctx, d)
 }
 
-// PlainRefusal returns the error for that refusal. It is a [leader.ErrInvalid].
+// PlainRefusal returns the error for that refusal. It is a [api.ErrInvalid].
 func PlainRefusal(hub history.TaskHub) error {
 	return fmt.Errorf("%w: the payload is not encrypted, but all code of task hub %q encrypts; send it with the key (client.WithCodec, or --payload-key), "+
-		"or let the task hub store plain payloads, as for webhooks: %s", leader.ErrInvalid, hub, shell.Command("reprise hub set", []string{string(hub)}, "--accept-plain"))
+		"or let the task hub store plain payloads, as for webhooks: %s", api.ErrInvalid, hub, shell.Command("reprise hub set", []string{string(hub)}, "--accept-plain"))
 }
 
 // ErrReplacing is given to [Config].OnFatal after [Admin.ReplaceReplicas]. Start the node again.

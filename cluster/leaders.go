@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/archive"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -47,7 +48,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 	if n.cfg.TuneLeader != nil {
 		n.cfg.TuneLeader(&cfg)
 	}
-	cfg.Archive = func(ctx context.Context, dir string, instances []leader.InstanceRef) error {
+	cfg.Archive = func(ctx context.Context, dir string, instances []api.InstanceRef) error {
 		return archive.Writer{Leader: l, Partition: partition, Epoch: log.Epoch(), Stores: &n.archives}.Write(ctx, dir, cfg.Hub(instances[0].Hub), instances)
 	}
 	l = leader.New(cfg)

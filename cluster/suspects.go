@@ -5,7 +5,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // newWarden returns what finds code that ends the process. It uses the other parts only later. Call it before any code
@@ -19,7 +19,7 @@ func (n *Node) newWarden() *suspects.Warden {
 		Released:      func() { n.hosts.BindingsChanged() },
 		WorkerProgram: func(work history.Work) string { return n.hosts.GoWorkerProgram(work) },
 		InGo:          func(work history.Work) bool { return n.hosts.NodesBind(n.hosts.BoundAs(work)) },
-		OnWorker:      func(id leader.AttemptID) bool { return n.hosts.Pool.Runs(id) || n.hosts.Gateway.Runs(id) },
+		OnWorker:      func(id contract.AttemptID) bool { return n.hosts.Pool.Runs(id) || n.hosts.Gateway.Runs(id) },
 		Connected:     func(work history.Work, code string) bool { return n.hosts.GoIndex.Connected(work, code) },
 		Leaders: func(yield func(suspects.Leader) bool) {
 			for _, l := range n.router.AllHere() {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
@@ -29,7 +30,7 @@ func routedForms(t *testing.T) map[string]any {
 			typ = typ.Elem()
 		}
 		// The fields of an InstanceRef are checked as part of most requests.
-		if typ.Kind() != reflect.Struct || typ.NumField() == 0 || typ == reflect.TypeFor[leader.InstanceRef]() {
+		if typ.Kind() != reflect.Struct || typ.NumField() == 0 || typ == reflect.TypeFor[api.InstanceRef]() {
 			continue
 		}
 		words := regexp.MustCompile(`\B[A-Z]`).ReplaceAllString(typ.Name(), " $0")
@@ -45,7 +46,7 @@ func routedForms(t *testing.T) map[string]any {
 func TestWireNames(t *testing.T) {
 	inMsgpack := routedForms(t)
 	maps.Copy(inMsgpack, map[string]any{
-		"limit error":        leader.LimitError{},
+		"limit error":        api.LimitError{},
 		"messages of a lane": leader.LaneRun{},
 		"answer of a lane":   leader.LaneAnswer{},
 		"permit call":        leader.PermitCall{},

@@ -18,12 +18,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/durablehttp"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var runJob = reprise.NewOrchestrator[string, string]("job")
@@ -109,8 +109,8 @@ func TestKillTheNodeThatPolls(t *testing.T) {
 	nodes := startNodes(ctx, t, endpoint.Listener.Addr().String())
 
 	const count = 24
-	instance := func(i int) leader.InstanceRef {
-		return leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("job", i))}
+	instance := func(i int) api.InstanceRef {
+		return api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("job", i))}
 	}
 	input, err := json.Marshal(endpoint.URL)
 	if err != nil {
@@ -118,9 +118,9 @@ func TestKillTheNodeThatPolls(t *testing.T) {
 	}
 	start := func(i int) {
 		t.Helper()
-		if _, err := nodes["a"].Runs().StartInstance(ctx, leader.StartRequest{
+		if _, err := nodes["a"].Runs().StartInstance(ctx, api.StartRequest{
 			Instance: instance(i), Execution: history.ExecutionID(fmt.Sprintf("%032x", i+1)), Name: runJob.Name(), Input: input,
-			Identity: leader.RequestIdentity{ID: fmt.Sprint("start", i), Sent: time.Now()},
+			Identity: api.RequestIdentity{ID: fmt.Sprint("start", i), Sent: time.Now()},
 		}); err != nil {
 			t.Fatalf("start %d: %v", i, err)
 		}
@@ -157,7 +157,7 @@ func TestKillTheNodeThatPolls(t *testing.T) {
 	}
 	keys := map[string]bool{}
 	for i := range count {
-		got, err := by.Runs().Wait(ctx, leader.WaitRequest{Instance: instance(i), Ended: true, Payloads: true})
+		got, err := by.Runs().Wait(ctx, api.WaitRequest{Instance: instance(i), Ended: true, Payloads: true})
 		var key string
 		if err == nil {
 			err = json.Unmarshal(got.Output, &key)

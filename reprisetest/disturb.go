@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 const (
@@ -138,7 +138,7 @@ func (in *injector) callDisturbed(ctx context.Context, n *Node, f fault, fn repr
 
 // afterTurn injects the fault of a turn that has run. A suspension would discard that turn, and so would the
 // cancellation of a run that has not begun. These requests wait at the sequencer while the leader takes the turn.
-func (in *injector) afterTurn(ctx context.Context, n *Node, req leader.EpisodeRequest, turn history.Episode) {
+func (in *injector) afterTurn(ctx context.Context, n *Node, req contract.EpisodeRequest, turn history.Episode) {
 	if !in.optional.cancel && in.optional.stall == 0 || strings.HasPrefix(req.Name, "reprise.") || endsRun(turn) {
 		return
 	}

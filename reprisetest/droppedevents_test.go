@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -148,7 +148,7 @@ func TestWhatDeletesDroppedEvents(t *testing.T) {
 		// Retention purges the run, but not the event of a client that has got no error.
 		succeeds(t, c.SetTaskHub(ctx, c.TaskHubName(), &history.HubSettings{Retain: history.Retention{Completed: time.Minute}}))
 		endTalk(t, c, "-")
-		succeeds(t, n.Process().Runs().Raise(ctx, leader.RaiseRequest{Instance: leader.InstanceRef{Hub: history.DefaultTaskHub, ID: "t"}, Name: "say", Data: history.Payload(`"t"`)}))
+		succeeds(t, n.Process().Runs().Raise(ctx, api.RaiseRequest{Instance: api.InstanceRef{Hub: history.DefaultTaskHub, ID: "t"}, Name: "say", Data: history.Payload(`"t"`)}))
 		wantKinds(t, client.Raise(ctx, c, "t", talkSay, "t"), client.ErrEnded)
 		time.Sleep(30 * 24 * time.Hour) // simulated
 		_, err = c.Status(ctx, "t")

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -39,9 +40,9 @@ type injector struct {
 	mu       sync.Mutex // guards the fields below
 	injected []fault
 	seen     baseline
-	running  int                            // how many attempts and own requests run now
-	tasks    map[string]leader.ActivityTask // by idempotency key; local activities have none
-	cutOff   map[string]context.Context     // attempts that wait for their double, by place
+	running  int                              // how many attempts and own requests run now
+	tasks    map[string]contract.ActivityTask // by idempotency key; local activities have none
+	cutOff   map[string]context.Context       // attempts that wait for their double, by place
 }
 
 // attach sets the time limit of the run, and returns the registry that a node must run.
@@ -157,7 +158,7 @@ func (in *injector) pick(place string, possible []fault) fault {
 }
 
 // longestDelay returns a delay that leaves an activity well within its own time limits.
-func (in *injector) longestDelay(task leader.ActivityTask) time.Duration {
+func (in *injector) longestDelay(task contract.ActivityTask) time.Duration {
 	limits := []time.Duration{task.Timeout}
 	if o := task.Options; o != nil {
 		if o.ScheduleToClose > 0 {
@@ -260,7 +261,7 @@ type sequencedExecutor struct {
 }
 
 // Episode implements [leader.Executor].
-func (e sequencedExecutor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+func (e sequencedExecutor) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	start := &history.ExecutionStarted{Name: req.Name}
 	for _, event := range req.Arrived {
 		if b, ok := event.Body.(*history.ExecutionStarted); ok {
@@ -286,7 +287,7 @@ type watchedDispatcher struct {
 }
 
 // Dispatch implements [leader.Dispatcher].
-func (d watchedDispatcher) Dispatch(task leader.ActivityTask) bool {
+func (d watchedDispatcher) Dispatch(task contract.ActivityTask) bool {
 	d.in.mu.Lock()
 	d.in.tasks[task.Key] = task
 	d.in.mu.Unlock()
@@ -294,7 +295,7 @@ func (d watchedDispatcher) Dispatch(task leader.ActivityTask) bool {
 }
 
 // Survey implements [leader.Dispatcher]. The attempts that a crash has lost wait for it.
-func (d watchedDispatcher) Survey(ctx context.Context, partition uint32, epoch uint64) []leader.AttemptID {
+func (d watchedDispatcher) Survey(ctx context.Context, partition uint32, epoch uint64) []contract.AttemptID {
 	d.in.sequencer.awaitOpen(ctx)
 	return d.Dispatcher.Survey(ctx, partition, epoch)
 }

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // baseline is what a test does without faults.
@@ -94,7 +94,7 @@ type turnKey struct {
 }
 
 // turn names a turn by its first message. Unlike its number, that seldom changes with other faults.
-func (p *places) turn(req leader.EpisodeRequest) string {
+func (p *places) turn(req contract.EpisodeRequest) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	cause := ""

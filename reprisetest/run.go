@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // outcome is how one run of a test ended.
@@ -31,7 +31,7 @@ func (e *explorer) run(p plan) (o outcome) {
 	in := &injector{
 		plan: p, usual: e.usual, maxDelay: e.maxDelay, optional: e.optional, places: newPlaces(e.usual.texts),
 		seen:  baseline{longest: map[string]time.Duration{}},
-		tasks: map[string]leader.ActivityTask{}, cutOff: map[string]context.Context{},
+		tasks: map[string]contract.ActivityTask{}, cutOff: map[string]context.Context{},
 	}
 	r := &recorder{helpers: map[string]bool{}}
 	defer func() {

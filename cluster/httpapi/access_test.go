@@ -24,7 +24,7 @@ import (
 )
 
 // testStrangers needs a node without an access file.
-func testStrangers(a api) {
+func testStrangers(a apiClient) {
 	for header, status := range map[string]int{
 		"Origin: http://evil.example": 403, "Sec-Fetch-Site: same-site": 403, "Host: evil.example": 403, "X-Forwarded-For: 10.0.0.7": 401,
 	} {
@@ -116,7 +116,7 @@ func TestNodeWithoutConsole(t *testing.T) {
 		return httpapi.New(n, cfg.Logger).Before(pages)
 	}
 	node := must(cluster.Start(t.Context(), cfg, registry(new(sync.Map))))
-	a := api{t: t, node: &embedded.Node{Node: node}}
+	a := apiClient{t: t, node: &embedded.Node{Node: node}}
 	a.want(`POST /orchestrators/shout?timeout=60 "a"`, 200, `"A"`)
 	a.want("GET http://"+node.HTTPAddr()+"/healthz", 200, "ok")
 	if err := node.Stop(t.Context()); err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The token of an attempt is in the body, because proxies log URLs. No error repeats it.
@@ -24,7 +23,7 @@ func (h *Handler) heartbeat(ctx context.Context, c *call) (answer, error) {
 	if err = cmp.Or(err, c.checkPlain(history.Payload(body.Progress))); err != nil {
 		return answer{}, err
 	}
-	return answerAttempt(h.node.Runs().HeartbeatActivity(ctx, leader.HeartbeatRequest{Token: token, Progress: history.Payload(body.Progress)}))
+	return answerAttempt(h.node.Runs().HeartbeatActivity(ctx, api.HeartbeatRequest{Token: token, Progress: history.Payload(body.Progress)}))
 }
 
 func (h *Handler) writeStream(ctx context.Context, c *call) (answer, error) {
@@ -35,7 +34,7 @@ func (h *Handler) writeStream(ctx context.Context, c *call) (answer, error) {
 		Items  []json.RawMessage `json:"items"`
 	}
 	if len(c.body) > maxWriteBodyBytes {
-		return answer{}, fmt.Errorf("%w: the body has %d bytes; send at most %d bytes of items at once", leader.ErrTooLarge, len(c.body), history.MaxWrittenBytes)
+		return answer{}, fmt.Errorf("%w: the body has %d bytes; send at most %d bytes of items at once", api.ErrTooLarge, len(c.body), history.MaxWrittenBytes)
 	}
 	token, err := c.bodyWithToken(&body, &body.Token)
 	switch {
@@ -46,7 +45,7 @@ func (h *Handler) writeStream(ctx context.Context, c *call) (answer, error) {
 	case body.Items == nil:
 		return answer{}, invalid(`the body needs "items": an array of JSON values`)
 	}
-	req := leader.WriteRequest{Token: token, Stream: body.Stream, Index: *body.Index}
+	req := api.WriteRequest{Token: token, Stream: body.Stream, Index: *body.Index}
 	for _, item := range body.Items {
 		req.Items = append(req.Items, history.Payload(item))
 	}
@@ -86,7 +85,7 @@ func (c *call) bodyWithToken(body any, text *string) (token history.AttemptToken
 }
 
 func answerAttempt(err error) (answer, error) {
-	if errors.Is(err, leader.ErrStale) {
+	if errors.Is(err, api.ErrStale) {
 		err = fmt.Errorf("%w: the activity has finished, was canceled, or has a newer attempt", err)
 	}
 	return found(struct{}{}), err

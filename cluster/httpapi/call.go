@@ -22,7 +22,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // call is a request to a route, or for an operation. One goroutine uses it.
@@ -32,8 +31,8 @@ type call struct {
 	route   route
 	path    map[string]string // the variables of the route
 	query   *query
-	ref     leader.InstanceRef // without an ID if the path has none
-	about   api.Subject        // for the audit log
+	ref     api.InstanceRef // without an ID if the path has none
+	about   api.Subject     // for the audit log
 
 	// These are set when the caller is admitted.
 	body         []byte

@@ -5,19 +5,19 @@ package httpapi_test
 import (
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/httpapi"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func testCaseOfNames(a api) {
+func testCaseOfNames(a apiClient) {
 	a.want(`POST /orchestrators/SHOUT/loud?taskHub=case&timeout=60 "a"`, 200, `"A"`)
 	a.want("GET /instances/loud?taskHub=case", 200, `{"name":"shout",…`)
 	a.want("POST /orchestrators/Only-N3?taskHub=case&timeout=60 0", 200, "1") // another node binds it
 }
 
-func testProxies(a api) {
+func testProxies(a apiClient) {
 	const at = "https://shop.example/flows" + httpapi.Path + "/instances/p?taskHub=proxies"
 	proxy := []string{"X-Forwarded-Host: shop.example, inner:8080", "X-Forwarded-Proto: https", "X-Forwarded-Prefix: /flows"}
 	for _, got := range []reply{
@@ -38,7 +38,7 @@ func testProxies(a api) {
 	a.want("GET /instances", 403, "…", "Host: evil.example", "X-Forwarded-Host: localhost")
 }
 
-func testCharsets(a api) {
+func testCharsets(a apiClient) {
 	a.want("POST /orchestrators/shout?taskHub=text&timeout=60 \xff\xfe\"\x00\xfc\x00\"\x00\r\x00\n\x00", 200, `"Ü"`)
 	a.want("POST /orchestrators/gate/g?taskHub=text \ufeff", 202, "…")
 	a.want("POST /instances/g/raiseEvent/open?taskHub=text \"Z\xfcrich\"", 400, "…line 1, column 3: not UTF-8…charset…")
@@ -50,7 +50,7 @@ func testCharsets(a api) {
 }
 
 // Go code cannot bind the empty name. So the operation fails at once, and the next one does not wait.
-func testUnnamedSignal(a api) {
+func testUnnamedSignal(a apiClient) {
 	a.want(`POST /entities/note/k?taskHub=unnamed "a"`, 202, "")
 	a.want(`POST /entities/note/k?taskHub=unnamed&op=write "b"`, 202, "")
 	a.poll("GET /entities/note/k?taskHub=unnamed", 200, `"b"`)
@@ -68,11 +68,11 @@ func testUnnamedSignal(a api) {
 	a.want("GET /unhandled?taskHub=unnamed", 200, "[]")
 }
 
-func testTraceHeaders(a api) {
+func testTraceHeaders(a apiClient) {
 	want := history.Trace{Parent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", State: "a=1,b=2,c=3"}
 	a.want(`POST /orchestrators/shout/t?taskHub=traces&timeout=60 "a"`, 200, `"A"`,
 		"traceparent: "+want.Parent, "tracestate: ", "tracestate: a=1, b=2", "TraceState: c=3", "tracestate: c=3")
-	page := must(a.node.Runs().History(a.t.Context(), leader.HistoryRequest{Instance: leader.InstanceRef{Hub: "traces", ID: "t"}}))
+	page := must(a.node.Runs().History(a.t.Context(), api.HistoryRequest{Instance: api.InstanceRef{Hub: "traces", ID: "t"}}))
 	var got history.Trace
 	for _, e := range page.Events {
 		if started, ok := e.Body.(*history.ExecutionStarted); ok {

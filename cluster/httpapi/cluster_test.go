@@ -17,7 +17,7 @@ import (
 func TestThreeNodes(t *testing.T) {
 	t.Parallel()
 	join := []string{must(freeaddr.Loopback()), must(freeaddr.Loopback()), must(freeaddr.Loopback())}
-	nodes, failed := map[string]api{}, new(sync.Map)
+	nodes, failed := map[string]apiClient{}, new(sync.Map)
 	for i, name := range []string{"n1", "n2", "n3"} {
 		cfg, r := config(t, name), registry(failed)
 		cfg.GossipAddr, cfg.Join, cfg.BootstrapExpect = join[i], join, len(join)
@@ -30,18 +30,18 @@ func TestThreeNodes(t *testing.T) {
 		}
 		a.poll("POST /orchestrators/nobody", 400, "…") // until it knows the code of all nodes
 	}
-	for name, test := range map[string]func(api){
+	for name, test := range map[string]func(apiClient){
 		"links": testLinks, "steer": testSteer, "failure": testFailure, "history": testHistory, "lists": testListsAndPurges,
 		"entities": testEntities, "payloads": testPayloads, "mistakes": testMistakes, "strangers": testStrangers, "withdrawal": testWithdrawal,
 		"case": testCaseOfNames, "proxies": testProxies, "charsets": testCharsets, "unnamed": testUnnamedSignal, "traces": testTraceHeaders,
 		"tags": testTagsAtOtherLeaders,
 	} {
-		t.Run(name, func(t *testing.T) { test(api{t: t, node: nodes["n2"].node}) })
+		t.Run(name, func(t *testing.T) { test(apiClient{t: t, node: nodes["n2"].node}) })
 	}
 	testFailover(t, nodes)
 }
 
-func testFailover(t *testing.T, nodes map[string]api) {
+func testFailover(t *testing.T, nodes map[string]apiClient) {
 	var victim string // it leads the instance
 	slot := history.SlotOf(history.DefaultTaskHub, "survivor")
 	for victim == "" {

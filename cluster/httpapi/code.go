@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // How long the start of an unknown orchestrator waits for a worker, and how often it looks for one.
@@ -112,7 +111,7 @@ func (c codeCheck) earlier(ctx context.Context, work history.Work) (names []stri
 		return []string{work.Name}, err
 	}
 	counts, err := c.source.CountInstances(ctx, cluster.CountQuery{Hub: work.Hub, Filter: history.Filter{Status: begun}, By: history.GroupByName})
-	if errors.Is(err, leader.ErrInvalid) { // the task hub has too many names to compare
+	if errors.Is(err, api.ErrInvalid) { // the task hub has too many names to compare
 		return nil, nil
 	}
 	for name, n := range counts.Groups {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // entityStatus is the JSON form of an entity in a list.
@@ -22,9 +22,9 @@ type entityStatus struct {
 }
 
 func (h *Handler) entity(ctx context.Context, c *call) (answer, error) {
-	e, err := h.node.Runs().Entity(ctx, leader.EntityStatusRequest{Entity: c.ref, State: true})
+	e, err := h.node.Runs().Entity(ctx, api.EntityStatusRequest{Entity: c.ref, State: true})
 	if err == nil && !e.Exists {
-		err = leader.ErrNotFound
+		err = api.ErrNotFound
 	}
 	return found(eventjson.Payload(e.State)), err
 }
@@ -57,7 +57,7 @@ func (h *Handler) listEntities(ctx context.Context, c *call) (answer, error) {
 }
 
 func (h *Handler) signal(ctx context.Context, c *call) (_ answer, err error) {
-	req := leader.SignalRequest{Entity: c.ref, Operation: c.query.text("op"), Trace: c.trace()}
+	req := api.SignalRequest{Entity: c.ref, Operation: c.query.text("op"), Trace: c.trace()}
 	if c.takesText() {
 		req.Input = textPayload(string(c.body))
 		err = c.checkPlain(req.Input)
@@ -71,10 +71,10 @@ func (h *Handler) signal(ctx context.Context, c *call) (_ answer, err error) {
 }
 
 func (h *Handler) deleteEntity(ctx context.Context, c *call) (answer, error) {
-	return h.sendSignal(ctx, c, leader.SignalRequest{Entity: c.ref, Operation: "delete", Trace: c.trace()})
+	return h.sendSignal(ctx, c, api.SignalRequest{Entity: c.ref, Operation: "delete", Trace: c.trace()})
 }
 
-func (h *Handler) sendSignal(ctx context.Context, c *call, req leader.SignalRequest) (_ answer, err error) {
+func (h *Handler) sendSignal(ctx context.Context, c *call, req api.SignalRequest) (_ answer, err error) {
 	if req.Identity, err = c.identity(history.KindEntityOperationSignaled, req.Operation); err != nil {
 		return answer{}, err
 	}

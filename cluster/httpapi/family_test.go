@@ -11,7 +11,7 @@ import (
 )
 
 // startFamilies starts a node, and a parent with each ID. It waits for the child "ID-child".
-func startFamilies(t *testing.T, ids ...string) api {
+func startFamilies(t *testing.T, ids ...string) apiClient {
 	r, guardian := registry(new(sync.Map)), reprise.NewOrchestrator[history.InstanceID, string]("guardian")
 	reprise.Bind(r, guardian, func(o *reprise.Orchestration, child history.InstanceID) (string, error) {
 		return gate.Call(o, new(""), reprise.ChildID(child))

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // OperationsPath is the base path of the operations of package api. Each has its name below it.
@@ -152,11 +152,11 @@ func (h *Handler) do(ctx context.Context, w http.ResponseWriter, c *call) (answe
 
 // await waits for the end of an instance, also while its leader changes. It reports false if the time is
 // over, the node stops, or the end cannot be read now. The caller must still learn what it has started.
-func (h *Handler) await(c *call, ref leader.InstanceRef, run leader.Run, limit time.Duration) (_ leader.Instance, ended bool, _ error) {
+func (h *Handler) await(c *call, ref api.InstanceRef, run api.Run, limit time.Duration) (_ api.Instance, ended bool, _ error) {
 	ctx, cancel := context.WithTimeout(c.admitted, limit)
 	defer cancel()
 	defer context.AfterFunc(h.stopping, cancel)()
-	in, err := h.node.Runs().Wait(ctx, leader.WaitRequest{Instance: ref, Run: run, Ended: true, Payloads: true})
+	in, err := h.node.Runs().Wait(ctx, api.WaitRequest{Instance: ref, Run: run, Ended: true, Payloads: true})
 	if err != nil && ctx.Err() == nil {
 		h.log.Debug("stopped waiting for an instance", "instance", ref, "error", err)
 	}

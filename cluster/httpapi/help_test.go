@@ -80,21 +80,21 @@ func config(t *testing.T, name string) cluster.Config {
 }
 
 // api calls the HTTP port of a node, or a handler if it has one.
-type api struct {
+type apiClient struct {
 	t       *testing.T
 	node    *embedded.Node
 	handler http.Handler
 }
 
-func start(t *testing.T, cfg cluster.Config, r *reprise.Registry) api {
-	a := api{t: t, node: must(embedded.Start(t.Context(), cfg, r))}
+func start(t *testing.T, cfg cluster.Config, r *reprise.Registry) apiClient {
+	a := apiClient{t: t, node: must(embedded.Start(t.Context(), cfg, r))}
 	a.node.HTTPAPI().(*httpapi.Handler).WaitForNoWorker()
 	t.Cleanup(a.kill)
 	return a
 }
 
 // kill ends the node as a crash does.
-func (a api) kill() {
+func (a apiClient) kill() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := errors.Join(a.node.Node.Stop(ctx), a.node.Stop(ctx)); err != nil {
@@ -102,7 +102,7 @@ func (a api) kill() {
 	}
 }
 
-func (a api) base() string { return "http://" + a.node.HTTPAddr() + httpapi.Path }
+func (a apiClient) base() string { return "http://" + a.node.HTTPAddr() + httpapi.Path }
 
 type reply struct {
 	status int
@@ -111,7 +111,7 @@ type reply struct {
 }
 
 // do sends "METHOD URL BODY". A URL without a host is below the base path.
-func (a api) do(request string, headers ...string) reply {
+func (a apiClient) do(request string, headers ...string) reply {
 	a.t.Helper()
 	method, rest, _ := strings.Cut(request, " ")
 	target, body, _ := strings.Cut(rest, " ")
@@ -149,7 +149,7 @@ func (r reply) is(status int, body string) bool {
 	return r.status == status && regexp.MustCompile("^"+pattern+"$").MatchString(r.body)
 }
 
-func (a api) want(request string, status int, body string, headers ...string) reply {
+func (a apiClient) want(request string, status int, body string, headers ...string) reply {
 	a.t.Helper()
 	got := a.do(request, headers...)
 	if !got.is(status, body) {
@@ -159,7 +159,7 @@ func (a api) want(request string, status int, body string, headers ...string) re
 }
 
 // poll repeats a request until it gets a reply, as callers of this API do.
-func (a api) poll(request string, status int, body string) {
+func (a apiClient) poll(request string, status int, body string) {
 	a.t.Helper()
 	over := time.After(time.Minute)
 	for got := a.do(request); !got.is(status, body); got = a.do(request) {
@@ -172,7 +172,7 @@ func (a api) poll(request string, status int, body string) {
 }
 
 // pages returns how many items a list has, whose pages have at most one.
-func (a api) pages(request string) (items int) {
+func (a apiClient) pages(request string) (items int) {
 	a.t.Helper()
 	for token := "null"; token != ""; {
 		got := a.want(request, 200, "[…]", "x-ms-continuation-token: "+token)

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -41,13 +41,13 @@ type event struct {
 }
 
 // history returns the condensed history of an instance.
-func (h *Handler) history(ctx context.Context, in leader.Instance, v view) ([]*event, error) {
+func (h *Handler) history(ctx context.Context, in api.Instance, v view) ([]*event, error) {
 	c := newCondenser(v)
 	if total := h.memory.Total; total > 0 {
 		c.limitBytes = int(min(total/16, maxHistoryBytes))
 	}
 	taken := false
-	req := leader.HistoryRequest{Instance: in.Ref, Execution: in.Execution, Outline: !v.input && !v.results}
+	req := api.HistoryRequest{Instance: in.Ref, Execution: in.Execution, Outline: !v.input && !v.results}
 	for more := true; more; more = req.FromEpisode != 0 {
 		p, err := h.node.Runs().History(ctx, req)
 		if err != nil {

@@ -12,22 +12,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/purgejob"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestBodyWithoutLengthIsBounded(t *testing.T) {
 	c := call{request: httptest.NewRequest("POST", "/", rand.Reader), query: &query{}}
-	if err := c.readBody(t.Context(), httptest.NewRecorder(), &memory.Budget{}); !errors.Is(err, leader.ErrTooLarge) {
+	if err := c.readBody(t.Context(), httptest.NewRecorder(), &memory.Budget{}); !errors.Is(err, api.ErrTooLarge) {
 		t.Errorf("an endless body gives %v", err)
 	}
 }
 
 func TestHistoryIsBounded(t *testing.T) {
 	events := slices.Repeat([]history.Event{{Body: &history.TaskCompleted{Result: bytes.Repeat([]byte{0xff}, maxHistoryBytes/4)}}}, 5)
-	if err := newCondenser(view{results: true}).add(events); !errors.Is(err, leader.ErrInvalid) {
+	if err := newCondenser(view{results: true}).add(events); !errors.Is(err, api.ErrInvalid) {
 		t.Errorf("with results: %v", err)
 	}
 	if err := newCondenser(view{}).add(events); err != nil {
@@ -42,7 +42,7 @@ func TestPurgeThatGoesOnIsNotReportedAsDone(t *testing.T) {
 }
 
 func TestLimitSaysWhenToTryAgain(t *testing.T) {
-	if a := failure(&leader.LimitError{RetryAfter: 2500 * time.Millisecond}); a.status != http.StatusTooManyRequests || a.headers["Retry-After"] != "3" {
+	if a := failure(&api.LimitError{RetryAfter: 2500 * time.Millisecond}); a.status != http.StatusTooManyRequests || a.headers["Retry-After"] != "3" {
 		t.Errorf("got %v", a)
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/parse"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func (h *Handler) raise(ctx context.Context, c *call) (answer, error) {
@@ -60,15 +59,15 @@ func (h *Handler) startAndRaise(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return h.started(c, leader.Run(raised.Run), timeout, v)
+	return h.started(c, api.Run(raised.Run), timeout, v)
 }
 
 // replaced reads which instances a start replaces: those with some statuses.
-func (q *query) replaced(name string) leader.ReusePolicy {
-	policy := leader.ReusePolicy{}
+func (q *query) replaced(name string) api.ReusePolicy {
+	policy := api.ReusePolicy{}
 	if all, err := parse.Bool(cmp.Or(q.text(name), "false")); err != nil {
 		for _, status := range q.statuses(name) {
-			policy[status] = leader.Replace
+			policy[status] = api.ReuseReplace
 		}
 	} else if all {
 		q.refuse(name, "the statuses in which all steps may run again, such as Failed")
@@ -86,12 +85,12 @@ func (c *call) event() (api.EventParams, error) {
 }
 
 // identity returns the identity of a message with the header Idempotency-Key, and otherwise the zero value.
-func (c *call) identity(kind history.Kind, name string) (leader.RequestIdentity, error) {
+func (c *call) identity(kind history.Kind, name string) (api.RequestIdentity, error) {
 	key := c.idempotencyKey()
 	if key == "" {
-		return leader.RequestIdentity{}, nil
+		return api.RequestIdentity{}, nil
 	}
-	return leader.RequestIdentity{Sent: time.Now()}.OfMessage(kind, name, key)
+	return api.RequestIdentity{Sent: time.Now()}.OfMessage(kind, name, key)
 }
 
 // idempotencyKey returns the header Idempotency-Key as a message ID; empty if there is none. It takes any key, because

@@ -34,7 +34,7 @@ var (
 )
 
 // startWithCounter starts a node that also has code for queries and updates, and an activity that hands its token out.
-func startWithCounter(t *testing.T) (_ api, tokens <-chan string) {
+func startWithCounter(t *testing.T) (_ apiClient, tokens <-chan string) {
 	r, handed := registry(new(sync.Map)), make(chan string, 8)
 	reprise.Bind(r, counter, func(o *reprise.Orchestration, n int) (int, error) {
 		count.Handle(o, func(reprise.None) (int, error) { return n, nil })
@@ -57,12 +57,12 @@ func startWithCounter(t *testing.T) (_ api, tokens <-chan string) {
 }
 
 // post returns the request for "OPERATION BODY".
-func (a api) post(call string) string {
+func (a apiClient) post(call string) string {
 	return "POST http://" + a.node.HTTPAddr() + httpapi.OperationsPath + "/" + call
 }
 
 // op calls an operation, and checks its answer, also against the description.
-func (a api) op(call string, status int, body string, headers ...string) reply {
+func (a apiClient) op(call string, status int, body string, headers ...string) reply {
 	a.t.Helper()
 	got := a.want(a.post(call), status, body, headers...)
 	httpapi.CheckAnswer(a.t, regexp.MustCompile(`^\w*`).FindString(call), got.status, got.body)
@@ -300,7 +300,7 @@ func TestOperationsHaveRolesAndAudit(t *testing.T) {
 }
 
 // testTagsAtOtherLeaders needs several nodes. A repeated request must not take back a later change.
-func testTagsAtOtherLeaders(a api) {
+func testTagsAtOtherLeaders(a apiClient) {
 	first := []string{"Reprise-Request-Id: first", fmt.Sprint("Reprise-Request-Time: ", time.Now().UnixNano())}
 	for i := range 8 {
 		id := fmt.Sprintf(`?taskHub=tagged {"instanceId":"t%d",`, i)

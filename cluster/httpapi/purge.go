@@ -6,15 +6,15 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/purgejob"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // purgeWait is how long a request waits until all instances that match are purged.
 const purgeWait = 20 * time.Second
 
-var errNoneMatched = fmt.Errorf("%w: no instance that has ended matches", leader.ErrNotFound)
+var errNoneMatched = fmt.Errorf("%w: no instance that has ended matches", api.ErrNotFound)
 
 // purged is the result of a purge.
 type purged struct {
@@ -23,7 +23,7 @@ type purged struct {
 }
 
 func (h *Handler) purge(ctx context.Context, c *call) (answer, error) {
-	n, err := h.node.Runs().Purge(ctx, leader.PurgeRequest{Instance: c.ref}, false)
+	n, err := h.node.Runs().Purge(ctx, api.PurgeRequest{Instance: c.ref}, false)
 	return found(purged{Deleted: n}), err
 }
 
@@ -34,8 +34,8 @@ func (h *Handler) purgeMatching(ctx context.Context, c *call) (answer, error) {
 		return answer{}, err
 	}
 	result, err := purgejob.Run(ctx, h.node.Repairs(), purgejob.Request{
-		Hub: c.ref.Hub, Filter: filter, Identity: leader.RequestIdentity{ID: newID(), Sent: time.Now()}, Execution: history.ExecutionID(newID()),
-		Wait: func(job leader.InstanceRef, matched int64) error {
+		Hub: c.ref.Hub, Filter: filter, Identity: api.RequestIdentity{ID: newID(), Sent: time.Now()}, Execution: history.ExecutionID(newID()),
+		Wait: func(job api.InstanceRef, matched int64) error {
 			c.about.Job = fmt.Sprintf("%s: %s %d instances", job.ID, history.Purge, matched)
 			_, _, err := h.await(c, job, "", purgeWait)
 			return err

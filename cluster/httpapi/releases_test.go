@@ -2,7 +2,7 @@
 
 package httpapi_test
 
-func testWithdrawal(a api) {
+func testWithdrawal(a apiClient) {
 	a.want("POST /releases/%20/withdrawal", 400, "…")
 	a.want("POST /releases/shop%2Fv2%0A/withdrawal?taskHub=shop", 202, "")
 	if all := must(a.node.Hubs().Releases(a.t.Context(), "shop")).All; len(all) != 1 || all[0].Release != "shop/v2" || !all[0].Withdrawn {

@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/internal/rewindways"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
@@ -21,7 +20,7 @@ func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
 		return answer{}, err
 	}
-	err = h.node.Repairs().Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: change.Undone, Guard: change.Guard})
+	err = h.node.Repairs().Rewind(ctx, api.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: change.Undone, Guard: change.Guard})
 	if errors.Is(err, api.ErrNotRewindable) {
 		err = badRequest{err}
 	}

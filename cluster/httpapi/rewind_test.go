@@ -7,7 +7,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/api"
 )
 
 func TestNoDecisionIsIgnored(t *testing.T) {
@@ -16,7 +16,7 @@ func TestNoDecisionIsIgnored(t *testing.T) {
 		if err == nil {
 			_, err = c.rewindChange()
 		}
-		if !errors.Is(err, leader.ErrInvalid) {
+		if !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("%s: %v", rest, err)
 		}
 	}

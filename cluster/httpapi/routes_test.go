@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/httpapi"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func testLinks(a api) {
+func testLinks(a apiClient) {
 	at := a.base() + "/instances/a%20b"
 	got := a.want(`POST /orchestrators/gate/a%20b?TASKHUB=links&timeout=0.001&pollingInterval=1 "in"`, 202, strings.ReplaceAll(
 		`{"id":"a b","statusQueryGetUri":"@?taskHub=links","sendEventPostUri":"@/raiseEvent/{eventName}?taskHub=links",`+
@@ -35,7 +35,7 @@ func testLinks(a api) {
 	a.want("POST "+old+"/orchestrators/gate", 202, "…"+old+"/instances/…")
 }
 
-func testSteer(a api) {
+func testSteer(a apiClient) {
 	a.want(`POST /orchestrators/gate/s "in"`, 202, "…")
 	a.want("POST /orchestrators/gate/s", 409, `…"exists"}`)
 	a.want("POST /instances/s/suspend?reason=lunch", 202, "")
@@ -59,7 +59,7 @@ func testSteer(a api) {
 	a.want("POST /instances/s/restart?allowRepeats=true", 400, "…no such instance…")
 }
 
-func testFailure(a api) {
+func testFailure(a apiClient) {
 	const failed = `…"Failed"…"output":"…out of capitals"…`
 	a.want(`POST /orchestrators/shout?timeout=60&returnInternalServerErrorOnFailure=true "too bad"`, 500, failed)
 	a.want(`POST /orchestrators/shout/f?timeout=60 "bad"`, 200, failed)
@@ -83,7 +83,7 @@ func testFailure(a api) {
 	a.want(`POST /orchestrators/shout/f?replaceExisting=Completed&timeout=60 "again"`, 200, `"AGAIN"`)
 }
 
-func testHistory(a api) {
+func testHistory(a apiClient) {
 	a.want(`POST /orchestrators/parent/h?timeout=60 "a"`, 200, `"A"`)
 	const all = `…"historyEvents":[{"EventType":"ExecutionStarted","Timestamp":TIME,"FunctionName":"parent","Input":"a"},` +
 		`{"EventType":"TimerCreated","Timestamp":TIME,"FireAt":TIME},{"EventType":"TimerFired","Timestamp":TIME,"FireAt":TIME},` +
@@ -93,7 +93,7 @@ func testHistory(a api) {
 	a.want("GET /instances/h?showHistory=true&showInput=false", 200, strings.NewReplacer(`,"Input":"a"`, "", `,"Result":"A"`, "").Replace(all))
 }
 
-func testListsAndPurges(a api) {
+func testListsAndPurges(a apiClient) {
 	for _, id := range []string{"a1", "a2", "b1"} {
 		a.want("POST /orchestrators/shout/"+id+`?taskHub=lists&timeout=60 "x"`, 200, `"X"`)
 	}
@@ -133,7 +133,7 @@ func testListsAndPurges(a api) {
 	a.want(purge+"&where=total=9", 200, `{"instancesDeleted":1}`)
 }
 
-func testEntities(a api) {
+func testEntities(a apiClient) {
 	a.want(`POST /entities/Note/K?op=write "a"`, 202, "")
 	a.want(`POST /entities/note/K?op=write "b"`, 202, "", "Content-Type: text/plain")
 	a.want(`POST /entities/note/$?op=write "c"`, 202, "")
@@ -150,20 +150,20 @@ func testEntities(a api) {
 	a.want("GET /entities?fetchState=true", 200, `…,"state":"c"}]`)
 }
 
-func testPayloads(a api) {
+func testPayloads(a apiClient) {
 	for id, c := range map[string]struct{ input, want string }{
 		"text": {"a {", `"a {"`}, "bytes": {"\xff\x00", `{"base64":"/wA="}`}, "number": {"12345678901234567890", "12345678901234567890"},
 	} {
-		must(a.node.Runs().StartInstance(a.t.Context(), leader.StartRequest{
-			Instance: leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}, Execution: "e", Name: "absent",
-			Input: history.Payload(c.input), Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
+		must(a.node.Runs().StartInstance(a.t.Context(), api.StartRequest{
+			Instance: api.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}, Execution: "e", Name: "absent",
+			Input: history.Payload(c.input), Identity: api.RequestIdentity{ID: id, Sent: time.Now()},
 		}))
 		a.want("GET /instances/"+id+"?showHistory=true", 202, `…"Pending","input":`+c.want+`,…"historyEvents":[]}`)
 	}
 	a.want("POST /orchestrators/absent", 400, `…"unbound"}`) // instances that never ran prove nothing
 }
 
-func testMistakes(a api) {
+func testMistakes(a apiClient) {
 	for request, mentions := range map[string]string{
 		"POST /orchestrators/gate {":                    "not JSON",
 		"POST /orchestrators/gate \"\xff\"":             "UTF-8",

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // startOnce is the route of a start that uses the existing run of its orchestrator.
@@ -31,11 +31,11 @@ func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return h.started(c, leader.Run(started.Execution), timeout, v)
+	return h.started(c, api.Run(started.Execution), timeout, v)
 }
 
 // startRequest returns the start that the URL of a call describes.
-func (h *Handler) startRequest(ctx context.Context, c *call, input history.Payload) (req leader.StartRequest, err error) {
+func (h *Handler) startRequest(ctx context.Context, c *call, input history.Payload) (req api.StartRequest, err error) {
 	queue, reuse := c.query.queue(), c.query.replaced("replaceExisting")
 	once := strings.HasPrefix(c.route.pattern, startOnce)
 	if once {
@@ -50,7 +50,7 @@ func (h *Handler) startRequest(ctx context.Context, c *call, input history.Paylo
 	}
 	random := c.ref.ID == ""
 	c.setID(cmp.Or(c.ref.ID, history.InstanceID(newID())))
-	return leader.StartRequest{
+	return api.StartRequest{
 		Instance: c.ref, Execution: history.ExecutionID(newID()), Name: work.Name, Version: work.Version, Input: input,
 		Trace: c.trace(), Queue: queue, Reuse: reuse, SameOrchestrator: once, RandomID: random,
 	}, nil
@@ -68,14 +68,14 @@ func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 		return answer{}, c.query.err
 	}
 	started, err := h.node.Repairs().Restart(ctx, cluster.RestartRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(newID())})
-	if errors.Is(err, leader.ErrNotFound) { // Durable Functions answers 400 here
+	if errors.Is(err, api.ErrNotFound) { // Durable Functions answers 400 here
 		err = invalid("there is no such instance to restart")
 	}
 	if err != nil {
 		return answer{}, err
 	}
 	c.setID(as)
-	return h.started(c, leader.Run(started.Execution), timeout, v)
+	return h.started(c, api.Run(started.Execution), timeout, v)
 }
 
 // timeout returns how long a start waits for the end of the instance.
@@ -116,7 +116,7 @@ func misspellsQueue(given string, hasQueue bool) bool {
 var noSeparators = strings.NewReplacer("-", "", "_", "", ".", "", " ", "")
 
 // started answers a call whose start is committed.
-func (h *Handler) started(c *call, run leader.Run, timeout time.Duration, v view) (answer, error) {
+func (h *Handler) started(c *call, run api.Run, timeout time.Duration, v view) (answer, error) {
 	if timeout > 0 {
 		switch in, ended, err := h.await(c, c.ref, run, timeout); {
 		case err != nil:
@@ -126,7 +126,7 @@ func (h *Handler) started(c *call, run leader.Run, timeout time.Duration, v view
 		case ended:
 			ctx, cancel := context.WithTimeout(c.admitted, patience)
 			defer cancel()
-			if a, err := h.show(ctx, c, in, v); !errors.Is(err, leader.ErrOverloaded) { // 429 would invite a second start
+			if a, err := h.show(ctx, c, in, v); !errors.Is(err, api.ErrOverloaded) { // 429 would invite a second start
 				return a, err
 			}
 		}

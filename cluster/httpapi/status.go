@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // view says how a caller wants to see an instance.
@@ -43,7 +43,7 @@ type instanceStatus struct {
 	Tags          map[string]string     `json:"tags,omitempty"` // only in a search
 }
 
-func statusOf(in leader.Instance, showInput bool) instanceStatus {
+func statusOf(in api.Instance, showInput bool) instanceStatus {
 	s := instanceStatus{
 		Name: in.Name, ID: in.Ref.ID, Status: in.Status.String(), CustomStatus: eventjson.Payload(in.CustomStatus), Output: eventjson.Payload(in.Output),
 		Created: in.Created.UTC().Format(time.RFC3339), Updated: in.Updated.UTC().Format(time.RFC3339), Untaken: in.Untaken, ToCheck: in.ToCheck,
@@ -67,11 +67,11 @@ func (h *Handler) status(ctx context.Context, c *call) (answer, error) {
 		return answer{}, c.query.err
 	}
 	for range statusTries {
-		in, err := h.node.Runs().Status(ctx, leader.StatusRequest{Instance: c.ref, Payloads: true})
+		in, err := h.node.Runs().Status(ctx, api.StatusRequest{Instance: c.ref, Payloads: true})
 		if err != nil {
 			return answer{}, err
 		}
-		if a, err := h.show(ctx, c, in, v); !errors.Is(err, leader.ErrNotFound) && !errors.Is(err, leader.ErrReplaced) {
+		if a, err := h.show(ctx, c, in, v); !errors.Is(err, api.ErrNotFound) && !errors.Is(err, api.ErrReplaced) {
 			return a, err
 		}
 	}
@@ -79,7 +79,7 @@ func (h *Handler) status(ctx context.Context, c *call) (answer, error) {
 }
 
 // show answers with the status of an instance.
-func (h *Handler) show(ctx context.Context, c *call, in leader.Instance, v view) (_ answer, err error) {
+func (h *Handler) show(ctx context.Context, c *call, in api.Instance, v view) (_ answer, err error) {
 	s := statusOf(in, v.input)
 	if v.history {
 		if s.History, err = h.history(ctx, in, v); err != nil {

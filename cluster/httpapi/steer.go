@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func (h *Handler) terminate(ctx context.Context, c *call) (answer, error) {
-	req := leader.TerminateRequest{Instance: c.ref, Reason: textPayload(c.reason()), Recurse: c.query.flag("recursive", true)}
+	req := api.TerminateRequest{Instance: c.ref, Reason: textPayload(c.reason()), Recurse: c.query.flag("recursive", true)}
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
-	in, err := h.node.Runs().Status(ctx, leader.StatusRequest{Instance: c.ref})
+	in, err := h.node.Runs().Status(ctx, api.StatusRequest{Instance: c.ref})
 	if err != nil {
 		return answer{}, err
 	}
@@ -31,7 +31,7 @@ func (h *Handler) terminate(ctx context.Context, c *call) (answer, error) {
 }
 
 func (h *Handler) suspend(ctx context.Context, c *call) (answer, error) {
-	req := leader.SuspendRequest{Instance: c.ref, Reason: c.reason(), Recurse: c.query.flag("recursive", true)}
+	req := api.SuspendRequest{Instance: c.ref, Reason: c.reason(), Recurse: c.query.flag("recursive", true)}
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
@@ -45,21 +45,21 @@ func (h *Handler) resume(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Runs().Resume(ctx, leader.ResumeRequest{Instance: c.ref, Reason: c.reason()})
+	return accepted, h.node.Runs().Resume(ctx, api.ResumeRequest{Instance: c.ref, Reason: c.reason()})
 }
 
 func (c *call) reason() string { return c.query.text("reason") }
 
-// refuseEnded returns [leader.ErrEnded] if the instance has ended. It may still end before the change
+// refuseEnded returns [api.ErrEnded] if the instance has ended. It may still end before the change
 // arrives; the leader then leaves it as it is.
 func (h *Handler) refuseEnded(ctx context.Context, c *call, except ...history.Status) error {
-	in, err := h.node.Runs().Status(ctx, leader.StatusRequest{Instance: c.ref})
+	in, err := h.node.Runs().Status(ctx, api.StatusRequest{Instance: c.ref})
 	if err == nil && in.Status.Ended() && !slices.Contains(except, in.Status) {
 		return endedError(in)
 	}
 	return err
 }
 
-func endedError(in leader.Instance) error {
-	return fmt.Errorf("%w: it is %s", leader.ErrEnded, in.Status)
+func endedError(in api.Instance) error {
+	return fmt.Errorf("%w: it is %s", api.ErrEnded, in.Status)
 }

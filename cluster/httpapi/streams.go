@@ -11,11 +11,10 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/internal/streamhttp"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func (h *Handler) listStreams(ctx context.Context, c *call) (answer, error) {
-	all, err := h.node.Runs().Streams(ctx, leader.StreamsRequest{Instance: c.ref})
+	all, err := h.node.Runs().Streams(ctx, api.StreamsRequest{Instance: c.ref})
 	return found(eventjson.StreamsOf(all)), err
 }
 
@@ -29,7 +28,7 @@ func (h *Handler) readStream(_ context.Context, c *call) (answer, error) {
 	defer cancel(nil)
 	defer context.AfterFunc(h.stopping, func() { cancel(streamhttp.ErrShutdown) })()
 	setHeaders(c.out, safeHeaders)
-	s := &streamReader{h: h, next: leader.StreamRequest{Instance: c.ref, Stream: name}}
+	s := &streamReader{h: h, next: api.StreamRequest{Instance: c.ref, Stream: name}}
 	problem, err := streamhttp.Serve(ctx, c.out, c.request, streamhttp.Stream{
 		After: c.query.text("after"), Final: c.query.text("final"), Items: s.items, Status: s.status, Explain: s.explain,
 	})
@@ -42,7 +41,7 @@ func (h *Handler) readStream(_ context.Context, c *call) (answer, error) {
 // streamReader reads a stream page by page. It stays with the run of its first page.
 type streamReader struct {
 	h    *Handler
-	next leader.StreamRequest
+	next api.StreamRequest
 }
 
 func (s *streamReader) items(ctx context.Context, read streamhttp.Read) iter.Seq2[history.StreamItem, error] {
@@ -62,7 +61,7 @@ func (s *streamReader) items(ctx context.Context, read streamhttp.Read) iter.Seq
 	}
 }
 
-func (s *streamReader) page(ctx context.Context) (leader.StreamPage, error) {
+func (s *streamReader) page(ctx context.Context) (api.StreamPage, error) {
 	if !s.next.Wait {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, patience)
@@ -100,7 +99,7 @@ func (s *streamReader) yieldAll(items []history.StreamItem, yield func(history.S
 func (s *streamReader) status(ctx context.Context) (history.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	in, err := s.h.node.Runs().Status(ctx, leader.StatusRequest{Instance: s.next.Instance, Run: s.next.Run})
+	in, err := s.h.node.Runs().Status(ctx, api.StatusRequest{Instance: s.next.Instance, Run: s.next.Run})
 	return in.Status, err
 }
 

@@ -45,7 +45,7 @@ func chatRegistry(fail chan struct{}) *reprise.Registry {
 }
 
 // follow opens a stream. The function checks its next event or comment, and returns the ID.
-func (a api) follow(path string) (next func(want string) (id string)) {
+func (a apiClient) follow(path string) (next func(want string) (id string)) {
 	answer := must(http.DefaultClient.Do(must(http.NewRequestWithContext(a.t.Context(), "GET", a.base()+path, nil))))
 	a.t.Cleanup(func() { _ = answer.Body.Close() })
 	lines := bufio.NewScanner(answer.Body)

@@ -6,11 +6,11 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/internal/parse"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func (h *Handler) listUnhandled(ctx context.Context, c *call) (answer, error) {
@@ -43,8 +43,8 @@ func (h *Handler) dismissUnhandled(ctx context.Context, c *call) (answer, error)
 		list, err := h.node.Runs().Unhandled(ctx, q)
 		for _, u := range list.Signals {
 			if err == nil && !done[u.Kind] {
-				done[u.Kind], err = true, h.node.Runs().DismissFailedSignals(ctx, leader.DismissRequest{
-					Entity: leader.InstanceRef{Hub: q.Hub, ID: u.Entity}, Until: q.Filter.Until,
+				done[u.Kind], err = true, h.node.Runs().DismissFailedSignals(ctx, api.DismissRequest{
+					Entity: api.InstanceRef{Hub: q.Hub, ID: u.Entity}, Until: q.Filter.Until,
 					Checks: u.Kind == history.UnhandledCheck, Unread: u.Kind == history.UnhandledUnread,
 				})
 			}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/tasktags"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // activityService is for activities that finish outside the cluster.
@@ -20,7 +20,7 @@ type activityService struct {
 
 // CompleteActivity completes an activity with a result.
 func (s *activityService) CompleteActivity(ctx context.Context, m *reprisev1.CompleteActivityRequest) (*reprisev1.CompleteActivityResponse, error) {
-	err := s.complete(ctx, m.GetToken(), leader.CompleteRequest{Result: wire.Payload(m.GetResult())})
+	err := s.complete(ctx, m.GetToken(), api.CompleteRequest{Result: wire.Payload(m.GetResult())})
 	return &reprisev1.CompleteActivityResponse{}, err
 }
 
@@ -28,12 +28,12 @@ func (s *activityService) CompleteActivity(ctx context.Context, m *reprisev1.Com
 func (s *activityService) FailActivity(ctx context.Context, m *reprisev1.FailActivityRequest) (*reprisev1.FailActivityResponse, error) {
 	f := wire.Failure(m.GetFailure())
 	if f == nil {
-		return nil, fmt.Errorf("%w: fail an activity: there is no failure", leader.ErrInvalid)
+		return nil, fmt.Errorf("%w: fail an activity: there is no failure", api.ErrInvalid)
 	}
-	return &reprisev1.FailActivityResponse{}, s.complete(ctx, m.GetToken(), leader.CompleteRequest{Failure: tasktags.Marked(f)})
+	return &reprisev1.FailActivityResponse{}, s.complete(ctx, m.GetToken(), api.CompleteRequest{Failure: tasktags.Marked(f)})
 }
 
-func (s *activityService) complete(ctx context.Context, token string, req leader.CompleteRequest) (err error) {
+func (s *activityService) complete(ctx context.Context, token string, req api.CompleteRequest) (err error) {
 	if req.Token, err = parseToken(token); err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (s *activityService) HeartbeatActivity(ctx context.Context, m *reprisev1.He
 	if err != nil {
 		return nil, err
 	}
-	if err := s.backend.HeartbeatActivity(ctx, leader.HeartbeatRequest{Token: token, Progress: wire.Payload(m.GetProgress())}); err != nil {
+	if err := s.backend.HeartbeatActivity(ctx, api.HeartbeatRequest{Token: token, Progress: wire.Payload(m.GetProgress())}); err != nil {
 		return nil, ofToken(token, err)
 	}
 	return &reprisev1.HeartbeatActivityResponse{}, nil
@@ -61,7 +61,7 @@ func (s *activityService) HeartbeatActivity(ctx context.Context, m *reprisev1.He
 // WriteActivityStream adds items of an attempt to a stream.
 func (s *activityService) WriteActivityStream(ctx context.Context, m *reprisev1.WriteActivityStreamRequest) (*reprisev1.WriteActivityStreamResponse, error) {
 	backend, ok := s.backend.(interface {
-		WriteActivityStream(context.Context, leader.WriteRequest) error
+		WriteActivityStream(context.Context, api.WriteRequest) error
 	})
 	if !ok {
 		return s.UnimplementedActivityServiceServer.WriteActivityStream(ctx, m)
@@ -70,7 +70,7 @@ func (s *activityService) WriteActivityStream(ctx context.Context, m *reprisev1.
 	if err != nil {
 		return nil, err
 	}
-	req := leader.WriteRequest{Token: token, Stream: m.GetStream(), Index: m.GetIndex()}
+	req := api.WriteRequest{Token: token, Stream: m.GetStream(), Index: m.GetIndex()}
 	for _, item := range m.GetItems() {
 		req.Items = append(req.Items, item)
 	}
@@ -83,14 +83,14 @@ func (s *activityService) WriteActivityStream(ctx context.Context, m *reprisev1.
 func parseToken(text string) (history.AttemptToken, error) {
 	token, err := history.ParseAttemptToken(text)
 	if err != nil {
-		return token, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return token, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return token, nil
 }
 
 // ofToken adds the activity of a token to an error.
 func ofToken(t history.AttemptToken, err error) error {
-	if errors.Is(err, leader.ErrStale) {
+	if errors.Is(err, api.ErrStale) {
 		return fmt.Errorf("activity %d of %q: %w: the activity has finished, was canceled, or has a newer attempt", t.TaskID, t.Instance, err)
 	}
 	return fmt.Errorf("activity %d of %q: %w", t.TaskID, t.Instance, err)

@@ -7,34 +7,33 @@ import (
 	"reflect"
 	"testing"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"google.golang.org/grpc"
-
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func (f *fake) CompleteActivity(_ context.Context, r leader.CompleteRequest) error {
+func (f *fake) CompleteActivity(_ context.Context, r api.CompleteRequest) error {
 	return f.complete(r)
 }
 
-func (f *fake) HeartbeatActivity(_ context.Context, r leader.HeartbeatRequest) error {
+func (f *fake) HeartbeatActivity(_ context.Context, r api.HeartbeatRequest) error {
 	return f.beat(r)
 }
 
 func TestActivitiesByToken(t *testing.T) {
 	token := history.AttemptToken{Hub: "shop", Instance: "order-1", Execution: "e", TaskID: 4, Fence: history.Fence{Epoch: 7, N: 2}}
-	var got leader.CompleteRequest
-	var beat leader.HeartbeatRequest
+	var got api.CompleteRequest
+	var beat api.HeartbeatRequest
 	_, conn := dial(t, &fake{
-		complete: func(r leader.CompleteRequest) error { got = r; return nil },
-		beat:     func(r leader.HeartbeatRequest) error { beat = r; return leader.ErrStale },
+		complete: func(r api.CompleteRequest) error { got = r; return nil },
+		beat:     func(r api.HeartbeatRequest) error { beat = r; return api.ErrStale },
 	})
 	c := reprisev1.NewActivityServiceClient(conn)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "reprise-request-id", "r", "reprise-request-time", "5")

@@ -25,7 +25,6 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Each call that changes something leaves a record, also if it fails or its client has gone.
@@ -37,22 +36,22 @@ func TestAudit(t *testing.T) {
 	}
 	gone, left := context.WithCancel(t.Context())
 	_, conn := dialWith(t, &fake{
-		start: func(r leader.StartRequest) (leader.StartAnswer, error) {
+		start: func(r api.StartRequest) (api.StartAnswer, error) {
 			if r.Instance.ID == "taken" {
-				return leader.StartAnswer{}, leader.ErrExists
+				return api.StartAnswer{}, api.ErrExists
 			}
-			return leader.StartAnswer{}, nil
+			return api.StartAnswer{}, nil
 		},
-		execute: func(ctx context.Context, r leader.StartRequest) (leader.Instance, error) {
+		execute: func(ctx context.Context, r api.StartRequest) (api.Instance, error) {
 			if text, err := os.ReadFile(path); !strings.Contains(string(text), `"instance":"e","result":"began"`) {
 				t.Errorf("if the node stops now, the log lacks the start: %s%v", text, err)
 			}
 			left()
 			<-ctx.Done()
-			return leader.Instance{}, ctx.Err()
+			return api.Instance{}, ctx.Err()
 		},
-		status:   func(leader.StatusRequest) (leader.Instance, error) { return leader.Instance{}, leader.ErrNotFound },
-		complete: func(leader.CompleteRequest) error { return nil },
+		status:   func(api.StatusRequest) (api.Instance, error) { return api.Instance{}, api.ErrNotFound },
+		complete: func(api.CompleteRequest) error { return nil },
 		others:   others{idle{}},
 	}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
 	hub := durabletask.NewTaskHubSidecarServiceClient(conn)
@@ -132,15 +131,15 @@ func TestLostRight(t *testing.T) {
 	go control.Run(ctx)
 	waiting := make(chan struct{}, 2)
 	_, conn := dialWith(t, &fake{
-		wait: func(ctx context.Context, _ leader.WaitRequest) (leader.Instance, error) {
+		wait: func(ctx context.Context, _ api.WaitRequest) (api.Instance, error) {
 			waiting <- struct{}{}
 			<-ctx.Done()
-			return leader.Instance{}, ctx.Err()
+			return api.Instance{}, ctx.Err()
 		},
-		others: others{&asked{watch: func(ctx context.Context, _ leader.WatchRequest) (leader.WatchAnswer, error) {
+		others: others{&asked{watch: func(ctx context.Context, _ api.WatchRequest) (api.WatchAnswer, error) {
 			waiting <- struct{}{}
 			<-ctx.Done()
-			return leader.WatchAnswer{}, ctx.Err()
+			return api.WatchAnswer{}, ctx.Err()
 		}}},
 	}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
 	ctx = metadata.AppendToOutgoingContext(ctx, "taskhub", "orders", "authorization", "Bearer "+token)

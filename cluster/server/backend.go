@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Backend does requests, on whichever node the instance is. The rooms of a node implement it. It is
@@ -34,49 +33,49 @@ type Backend interface {
 // runCalls are what the server needs of [cluster.Runs].
 type runCalls interface {
 	// StartInstance returns when the start is committed.
-	StartInstance(ctx context.Context, req leader.StartRequest) (leader.StartAnswer, error)
+	StartInstance(ctx context.Context, req api.StartRequest) (api.StartAnswer, error)
 	// Execute starts an instance and returns when it has ended. If ctx is done first, the
 	// start may have been committed.
-	Execute(ctx context.Context, req leader.StartRequest) (leader.Instance, error)
-	Send(ctx context.Context, req leader.SendRequest) (leader.SendAnswer, error)
+	Execute(ctx context.Context, req api.StartRequest) (api.Instance, error)
+	Send(ctx context.Context, req api.SendRequest) (api.SendAnswer, error)
 	// Terminate ends an instance. An instance that has ended stays as it is.
-	Terminate(ctx context.Context, req leader.TerminateRequest) error
+	Terminate(ctx context.Context, req api.TerminateRequest) error
 	// Raise returns when the event is committed. An instance that has ended drops it.
-	Raise(ctx context.Context, req leader.RaiseRequest) error
+	Raise(ctx context.Context, req api.RaiseRequest) error
 	// Cancel returns when the cancellation is committed. An instance that has ended stays as
 	// it is.
-	Cancel(ctx context.Context, req leader.CancelRequest) error
+	Cancel(ctx context.Context, req api.CancelRequest) error
 	// CompleteActivity returns when the outcome, or the next attempt, is committed.
-	CompleteActivity(ctx context.Context, req leader.CompleteRequest) error
+	CompleteActivity(ctx context.Context, req api.CompleteRequest) error
 	// HeartbeatActivity returns when the progress is committed.
-	HeartbeatActivity(ctx context.Context, req leader.HeartbeatRequest) error
+	HeartbeatActivity(ctx context.Context, req api.HeartbeatRequest) error
 	// Status is a linearizable read.
-	Status(ctx context.Context, req leader.StatusRequest) (leader.Instance, error)
+	Status(ctx context.Context, req api.StatusRequest) (api.Instance, error)
 	// Wait returns when the instance has started or ended, as the request says.
-	Wait(ctx context.Context, req leader.WaitRequest) (leader.Instance, error)
+	Wait(ctx context.Context, req api.WaitRequest) (api.Instance, error)
 	// History returns a page of a history.
-	History(ctx context.Context, req leader.HistoryRequest) (leader.HistoryPage, error)
+	History(ctx context.Context, req api.HistoryRequest) (api.HistoryPage, error)
 	// Query sends a query to an orchestration. It changes nothing.
-	Query(ctx context.Context, req leader.QueryRequest) (leader.QueryAnswer, error)
+	Query(ctx context.Context, req api.QueryRequest) (api.QueryAnswer, error)
 	// Update sends an update to an orchestration, and returns the reply.
-	Update(ctx context.Context, req leader.UpdateRequest) (leader.UpdateReply, error)
+	Update(ctx context.Context, req api.UpdateRequest) (api.UpdateReply, error)
 	// Watch returns when the instance differs from what the request has seen, or has ended.
-	Watch(ctx context.Context, req leader.WatchRequest) (leader.WatchAnswer, error)
+	Watch(ctx context.Context, req api.WatchRequest) (api.WatchAnswer, error)
 	// Suspend returns when the instance is suspended. One that has ended stays as it is.
-	Suspend(ctx context.Context, req leader.SuspendRequest) error
+	Suspend(ctx context.Context, req api.SuspendRequest) error
 	// Resume returns when the instance is resumed. One that is not suspended stays as it is.
-	Resume(ctx context.Context, req leader.ResumeRequest) error
+	Resume(ctx context.Context, req api.ResumeRequest) error
 	// Purge deletes an ended instance, perhaps with its children, and returns how many it has deleted.
-	Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error)
-	ReadStream(context.Context, leader.StreamRequest) (leader.StreamPage, error)
-	Streams(context.Context, leader.StreamsRequest) ([]history.StreamInfo, error)
+	Purge(ctx context.Context, req api.PurgeRequest, children bool) (int64, error)
+	ReadStream(context.Context, api.StreamRequest) (api.StreamPage, error)
+	Streams(context.Context, api.StreamsRequest) ([]history.StreamInfo, error)
 	// Signal returns when the operation is committed.
-	Signal(ctx context.Context, req leader.SignalRequest) error
+	Signal(ctx context.Context, req api.SignalRequest) error
 	// Entity is a linearizable read. An entity that was never used is not an error.
-	Entity(ctx context.Context, req leader.EntityStatusRequest) (leader.Entity, error)
+	Entity(ctx context.Context, req api.EntityStatusRequest) (api.Entity, error)
 	// Entities returns a page of the list of entities in all partitions.
 	Entities(ctx context.Context, q cluster.EntitiesQuery) (cluster.EntitiesList, error)
-	CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error)
+	CallEntity(ctx context.Context, req api.CallRequest) (history.OperationResult, error)
 	// Instances returns a page of a list, newest first.
 	Instances(ctx context.Context, q cluster.InstancesQuery) (cluster.InstancesList, error)
 	// EndedInstances returns a page of a list, in the order in which orchestrations ended.
@@ -88,9 +87,9 @@ type runCalls interface {
 // repairCalls are what the server needs of [cluster.Repairs].
 type repairCalls interface {
 	// Rewind lets an instance that has failed run on from before its failure.
-	Rewind(ctx context.Context, req leader.RewindRequest) error
+	Rewind(ctx context.Context, req api.RewindRequest) error
 	// Restart returns when the start of the new instance is committed.
-	Restart(ctx context.Context, req cluster.RestartRequest) (leader.StartAnswer, error)
+	Restart(ctx context.Context, req cluster.RestartRequest) (api.StartAnswer, error)
 	// StartJob starts a job, and returns how many orchestrations match now.
 	StartJob(ctx context.Context, r manage.JobRequest) (matched int64, err error)
 	// Job describes a job of a task hub.

@@ -29,7 +29,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // streaming is a client with an open stream. The test answers its calls of Execute.
@@ -47,9 +46,9 @@ type streaming struct {
 
 type heldCall struct {
 	ctx    context.Context
-	req    leader.StartRequest
+	req    api.StartRequest
 	answer chan error
-	ended  chan leader.Instance // instead of an answer
+	ended  chan api.Instance // instead of an answer
 }
 
 func withStream(t *testing.T, test func(*testing.T, streaming)) {
@@ -63,17 +62,17 @@ func withStream(t *testing.T, test func(*testing.T, streaming)) {
 		s.accessFile, s.auditFile, s.listener = accessFile, auditFile, l
 		s.server, _ = dialAt(t, &fake{
 			describe: func() (api.Cluster, error) { return api.Cluster{}, nil },
-			raise:    func(leader.RaiseRequest) error { return nil },
-			execute: func(ctx context.Context, req leader.StartRequest) (leader.Instance, error) {
-				call := heldCall{ctx, req, make(chan error), make(chan leader.Instance)}
+			raise:    func(api.RaiseRequest) error { return nil },
+			execute: func(ctx context.Context, req api.StartRequest) (api.Instance, error) {
+				call := heldCall{ctx, req, make(chan error), make(chan api.Instance)}
 				s.arrived <- call
 				select {
 				case err := <-call.answer:
-					return leader.Instance{}, err
+					return api.Instance{}, err
 				case in := <-call.ended:
 					return in, nil
 				case <-ctx.Done():
-					return leader.Instance{}, ctx.Err()
+					return api.Instance{}, ctx.Err()
 				}
 			},
 		}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)}, l, l)
@@ -131,13 +130,13 @@ func (s streaming) execute(ctx context.Context, input history.Payload, wantStrea
 func TestStreamedCallKeepsIdentityAndTheCauseOfALargeError(t *testing.T) {
 	withStream(t, func(t *testing.T, s streaming) {
 		call, done := s.execute(t.Context(), nil, true)
-		call.answer <- leader.ErrNotLeading
+		call.answer <- api.ErrNotLeading
 		again := <-s.arrived
 		if r := again.req; r.Identity.ID != call.req.Identity.ID || r.Instance.Hub != "orders" {
 			t.Errorf("repeated %+v as %+v", call.req, r)
 		}
 		text := strings.Repeat("abcdefg", wire.MaxStreamedBytes)
-		again.answer <- errors.Join(leader.ErrTooLarge, errors.New(text+" is the cause"))
+		again.answer <- errors.Join(api.ErrTooLarge, errors.New(text+" is the cause"))
 		if err := <-done; !errors.Is(err, client.ErrTooLarge) || !strings.Contains(err.Error(), "abcdefg is the cause") {
 			t.Errorf("got %.200v", err)
 		}
@@ -282,7 +281,7 @@ func TestCancelEndsALargeAnswer(t *testing.T) {
 		send(&reprisev1.StreamedCall{
 			Id: 1, Method: reprisev1.OrchestrationService_ExecuteInstance_FullMethodName, Metadata: []string{"taskhub", "orders"}, Request: request,
 		})
-		(<-s.arrived).ended <- leader.Instance{Output: history.Payload(strings.Repeat("1", size))}
+		(<-s.arrived).ended <- api.Instance{Output: history.Payload(strings.Repeat("1", size))}
 		synctest.Wait()
 		send(&reprisev1.StreamedCall{Id: 1, Cancel: true})
 		got, last := 0, &reprisev1.StreamedAnswer{More: true}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // cancelService cancels orchestrations.
@@ -20,7 +20,7 @@ func (s *cancelService) CancelInstance(ctx context.Context, m *reprisev1.CancelI
 	if err != nil {
 		return nil, err
 	}
-	if err := s.backend.Cancel(ctx, leader.CancelRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason(), Identity: who}); err != nil {
+	if err := s.backend.Cancel(ctx, api.CancelRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason(), Identity: who}); err != nil {
 		return nil, fmt.Errorf("cancel %q: %w", ref.ID, err)
 	}
 	return &reprisev1.CancelInstanceResponse{}, nil

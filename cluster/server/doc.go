@@ -11,7 +11,7 @@
 // The server reads this metadata of a call:
 //   - taskhub: the task hub; the default is "default"
 //   - reprise-request-id, reprise-request-time: the ID of a request that changes something,
-//     and when it was first sent, in nanoseconds since 1970; see leader.RequestIdentity
+//     and when it was first sent, in nanoseconds since 1970; see api.RequestIdentity
 //   - reprise-cluster: if it is set, any other cluster refuses a message or a call with a receipt
 //   - reprise-dispensable: if it is set, a read is refused first under overload
 //   - reprise-no-payloads: if it is set, the answer has no payloads; see api.Omission

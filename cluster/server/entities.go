@@ -10,12 +10,12 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // SignalEntity calls an operation of an entity, and returns when the call is committed.
@@ -29,9 +29,9 @@ func (s *taskHubService) SignalEntity(ctx context.Context, m *durabletask.Signal
 		return nil, err
 	}
 	if err := history.ValidateOperationName(m.GetName()); err != nil { // only the HTTP API takes the empty name
-		return nil, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	req := leader.SignalRequest{
+	req := api.SignalRequest{
 		Entity: ref, Operation: m.GetName(), Input: wire.Payload(m.GetInput()),
 		Trace: traceOf(ctx, m.GetParentTraceContext()), Identity: who,
 	}
@@ -42,7 +42,7 @@ func (s *taskHubService) SignalEntity(ctx context.Context, m *durabletask.Signal
 		req.Identity = signalIdentity(m)
 	}
 	err = s.backend.Signal(ctx, req)
-	if expired := (*leader.ExpiredError)(nil); who.ID == "" && errors.As(err, &expired) {
+	if expired := (*api.ExpiredError)(nil); who.ID == "" && errors.As(err, &expired) {
 		req.Identity = who // the SDK cannot set its clock by that of the partition
 		err = s.backend.Signal(ctx, req)
 	}
@@ -54,10 +54,10 @@ func (s *taskHubService) SignalEntity(ctx context.Context, m *durabletask.Signal
 
 // signalIdentity returns the identity that other SDKs put into the message, so that a signal that gRPC
 // sends again counts once. There is none if the client's clock is far ahead.
-func signalIdentity(m *durabletask.SignalEntityRequest) leader.RequestIdentity {
-	who := leader.RequestIdentity{ID: m.GetRequestId(), Sent: wire.Time(m.GetRequestTime())}
+func signalIdentity(m *durabletask.SignalEntityRequest) api.RequestIdentity {
+	who := api.RequestIdentity{ID: m.GetRequestId(), Sent: wire.Time(m.GetRequestTime())}
 	if len(who.ID) > intake.MaxRequestIDBytes || who.Sent.IsZero() || time.Until(who.Sent) > time.Minute {
-		return leader.RequestIdentity{}
+		return api.RequestIdentity{}
 	}
 	return who
 }
@@ -69,7 +69,7 @@ func (s *taskHubService) GetEntity(ctx context.Context, m *durabletask.GetEntity
 	if err != nil {
 		return nil, err
 	}
-	e, err := s.backend.Entity(ctx, leader.EntityStatusRequest{Entity: ref, State: m.GetIncludeState()})
+	e, err := s.backend.Entity(ctx, api.EntityStatusRequest{Entity: ref, State: m.GetIncludeState()})
 	if err != nil {
 		return nil, fmt.Errorf("read entity %q: %w", ref.ID, err)
 	}
@@ -108,7 +108,7 @@ func (s *taskHubService) CleanEntityStorage(context.Context, *durabletask.CleanE
 	return &durabletask.CleanEntityStorageResponse{}, nil
 }
 
-func entityToWire(e leader.Entity) *durabletask.EntityMetadata {
+func entityToWire(e api.Entity) *durabletask.EntityMetadata {
 	return &durabletask.EntityMetadata{
 		InstanceId: string(e.Ref.ID), LastModifiedTime: wire.FromTime(e.Modified), BacklogQueueSize: int32(e.Backlog),
 		LockedBy: wire.FromText(string(e.LockedBy)), SerializedState: wire.FromPayload(e.State),
@@ -116,12 +116,12 @@ func entityToWire(e leader.Entity) *durabletask.EntityMetadata {
 }
 
 // entityRef returns the entity of a call, with its name in lower case.
-func entityRef(ctx context.Context, id string) (leader.InstanceRef, error) {
+func entityRef(ctx context.Context, id string) (api.InstanceRef, error) {
 	hub, err := taskHub(ctx)
 	if err != nil {
-		return leader.InstanceRef{}, err
+		return api.InstanceRef{}, err
 	}
-	ref := leader.InstanceRef{Hub: hub, ID: history.InstanceID(id)}
+	ref := api.InstanceRef{Hub: hub, ID: history.InstanceID(id)}
 	if strings.HasPrefix(id, "@") && strings.Count(id, "@") >= 2 {
 		ref.ID = history.EntityPrefix(id)
 	}

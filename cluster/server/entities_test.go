@@ -15,21 +15,21 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // entityFake is the part of a fake for entities.
 type entityFake struct {
-	signal   func(leader.SignalRequest) error
-	entity   func(leader.EntityStatusRequest) (leader.Entity, error)
+	signal   func(api.SignalRequest) error
+	entity   func(api.EntityStatusRequest) (api.Entity, error)
 	entities func(cluster.EntitiesQuery) (cluster.EntitiesList, error)
 }
 
-func (f *entityFake) Signal(_ context.Context, r leader.SignalRequest) error { return f.signal(r) }
-func (f *entityFake) Entity(_ context.Context, r leader.EntityStatusRequest) (leader.Entity, error) {
+func (f *entityFake) Signal(_ context.Context, r api.SignalRequest) error { return f.signal(r) }
+func (f *entityFake) Entity(_ context.Context, r api.EntityStatusRequest) (api.Entity, error) {
 	return f.entity(r)
 }
 func (f *entityFake) Entities(_ context.Context, q cluster.EntitiesQuery) (cluster.EntitiesList, error) {
@@ -38,23 +38,23 @@ func (f *entityFake) Entities(_ context.Context, q cluster.EntitiesQuery) (clust
 
 func TestSignalEntity(t *testing.T) {
 	later := time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
-	var got leader.SignalRequest
-	c := hub(t, &fake{entityFake: entityFake{signal: func(r leader.SignalRequest) error { got = r; return nil }}})
+	var got api.SignalRequest
+	c := hub(t, &fake{entityFake: entityFake{signal: func(r api.SignalRequest) error { got = r; return nil }}})
 	for name, s := range map[string]struct {
 		req  *durabletask.SignalEntityRequest
 		md   []string
-		want leader.SignalRequest
+		want api.SignalRequest
 	}{
 		"as other clients send it": {
 			req:  &durabletask.SignalEntityRequest{InstanceId: "@counter@Key@1", Name: "Add", RequestId: "6f", ScheduledTime: timestamppb.New(time.Unix(0, 0))},
-			want: leader.SignalRequest{Entity: leader.InstanceRef{Hub: "default", ID: "@counter@Key@1"}, Operation: "Add"},
+			want: api.SignalRequest{Entity: api.InstanceRef{Hub: "default", ID: "@counter@Key@1"}, Operation: "Add"},
 		},
 		"with everything": {
 			req: &durabletask.SignalEntityRequest{InstanceId: "@Counter@K", Name: "add", Input: wrapperspb.Bytes([]byte("1")), ScheduledTime: timestamppb.New(later),
 				ParentTraceContext: &durabletask.TraceContext{TraceParent: "00", TraceState: wrapperspb.String("a=1")}},
 			md: []string{"taskhub", "h", "reprise-request-id", "r", "reprise-request-time", "1000000000"},
-			want: leader.SignalRequest{Entity: leader.InstanceRef{Hub: "h", ID: "@counter@K"}, Operation: "add", Input: history.Payload("1"), ScheduledTime: later,
-				Trace: history.Trace{Parent: "00", State: "a=1"}, Identity: leader.RequestIdentity{ID: "r", Sent: time.Unix(1, 0).UTC()}},
+			want: api.SignalRequest{Entity: api.InstanceRef{Hub: "h", ID: "@counter@K"}, Operation: "add", Input: history.Payload("1"), ScheduledTime: later,
+				Trace: history.Trace{Parent: "00", State: "a=1"}, Identity: api.RequestIdentity{ID: "r", Sent: time.Unix(1, 0).UTC()}},
 		},
 	} {
 		if _, err := c.SignalEntity(metadata.AppendToOutgoingContext(t.Context(), s.md...), s.req); err != nil || !reflect.DeepEqual(got, s.want) {
@@ -78,8 +78,8 @@ func TestSignalEntity(t *testing.T) {
 
 func TestGetEntity(t *testing.T) {
 	at := time.Unix(7, 0).UTC()
-	c := hub(t, &fake{entityFake: entityFake{entity: func(r leader.EntityStatusRequest) (leader.Entity, error) {
-		e := leader.Entity{Ref: r.Entity, LockedBy: "o", Backlog: 3}
+	c := hub(t, &fake{entityFake: entityFake{entity: func(r api.EntityStatusRequest) (api.Entity, error) {
+		e := api.Entity{Ref: r.Entity, LockedBy: "o", Backlog: 3}
 		if e.Exists = r.Entity.ID == "@e@there"; e.Exists {
 			e.Modified = at
 		}
@@ -110,9 +110,9 @@ func TestQueryEntities(t *testing.T) {
 	c := hub(t, &fake{entityFake: entityFake{entities: func(q cluster.EntitiesQuery) (cluster.EntitiesList, error) {
 		got = q
 		if q.Token == "last" {
-			return cluster.EntitiesList{Entities: []leader.Entity{{Ref: leader.InstanceRef{ID: "@e@2"}}}}, nil
+			return cluster.EntitiesList{Entities: []api.Entity{{Ref: api.InstanceRef{ID: "@e@2"}}}}, nil
 		}
-		return cluster.EntitiesList{Entities: []leader.Entity{{Ref: leader.InstanceRef{ID: "@e@1"}, State: history.Payload("1")}}, Token: "last"}, nil
+		return cluster.EntitiesList{Entities: []api.Entity{{Ref: api.InstanceRef{ID: "@e@1"}, State: history.Payload("1")}}, Token: "last"}, nil
 	}}})
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "taskhub", "h")
 	answer, err := c.QueryEntities(ctx, &durabletask.QueryEntitiesRequest{Query: &durabletask.EntityQuery{

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 type entityService struct {
@@ -24,7 +24,7 @@ func (s *entityService) CallEntity(ctx context.Context, m *reprisev1.CallEntityR
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.backend.CallEntity(ctx, leader.CallRequest{
+	r, err := s.backend.CallEntity(ctx, api.CallRequest{
 		Entity: ref, Operation: m.GetOperation(), Input: m.GetInput(), Trace: traceOf(ctx, m.GetParentTraceContext()), Identity: who,
 		MessageID: m.GetMessageId(),
 	})

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // idle refuses each call that [fake] leaves to [others].
@@ -23,31 +22,31 @@ var errIdle = errors.New("the backend of the test does not do this")
 
 func (idle) Operations() api.Handlers { return nil }
 
-func (idle) Send(context.Context, leader.SendRequest) (leader.SendAnswer, error) {
-	return leader.SendAnswer{}, errIdle
+func (idle) Send(context.Context, api.SendRequest) (api.SendAnswer, error) {
+	return api.SendAnswer{}, errIdle
 }
-func (idle) Query(context.Context, leader.QueryRequest) (leader.QueryAnswer, error) {
-	return leader.QueryAnswer{}, errIdle
+func (idle) Query(context.Context, api.QueryRequest) (api.QueryAnswer, error) {
+	return api.QueryAnswer{}, errIdle
 }
-func (idle) Update(context.Context, leader.UpdateRequest) (leader.UpdateReply, error) {
-	return leader.UpdateReply{}, errIdle
+func (idle) Update(context.Context, api.UpdateRequest) (api.UpdateReply, error) {
+	return api.UpdateReply{}, errIdle
 }
-func (idle) Watch(context.Context, leader.WatchRequest) (leader.WatchAnswer, error) {
-	return leader.WatchAnswer{}, errIdle
+func (idle) Watch(context.Context, api.WatchRequest) (api.WatchAnswer, error) {
+	return api.WatchAnswer{}, errIdle
 }
-func (idle) Suspend(context.Context, leader.SuspendRequest) error { return errIdle }
-func (idle) Resume(context.Context, leader.ResumeRequest) error   { return errIdle }
-func (idle) Restart(context.Context, cluster.RestartRequest) (leader.StartAnswer, error) {
-	return leader.StartAnswer{}, errIdle
+func (idle) Suspend(context.Context, api.SuspendRequest) error { return errIdle }
+func (idle) Resume(context.Context, api.ResumeRequest) error   { return errIdle }
+func (idle) Restart(context.Context, cluster.RestartRequest) (api.StartAnswer, error) {
+	return api.StartAnswer{}, errIdle
 }
-func (idle) Purge(context.Context, leader.PurgeRequest, bool) (int64, error) { return 0, errIdle }
-func (idle) ReadStream(context.Context, leader.StreamRequest) (leader.StreamPage, error) {
-	return leader.StreamPage{}, errIdle
+func (idle) Purge(context.Context, api.PurgeRequest, bool) (int64, error) { return 0, errIdle }
+func (idle) ReadStream(context.Context, api.StreamRequest) (api.StreamPage, error) {
+	return api.StreamPage{}, errIdle
 }
-func (idle) Streams(context.Context, leader.StreamsRequest) ([]history.StreamInfo, error) {
+func (idle) Streams(context.Context, api.StreamsRequest) ([]history.StreamInfo, error) {
 	return nil, errIdle
 }
-func (idle) CallEntity(context.Context, leader.CallRequest) (history.OperationResult, error) {
+func (idle) CallEntity(context.Context, api.CallRequest) (history.OperationResult, error) {
 	return history.OperationResult{}, errIdle
 }
 func (idle) StartJob(context.Context, manage.JobRequest) (int64, error) { return 0, errIdle }

@@ -17,11 +17,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // smallBackend is a backend with a memory budget.
@@ -46,7 +46,7 @@ func TestLargeRequestsWaitOrAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const large = 3 << 20
 		arrived, proceed := make(chan int, 3), make(chan struct{})
-		api, budget := dialSmall(t, &fake{raise: func(r leader.RaiseRequest) error {
+		api, budget := dialSmall(t, &fake{raise: func(r api.RaiseRequest) error {
 			if arrived <- len(r.Data); len(r.Data) == large {
 				<-proceed
 			}
@@ -86,10 +86,10 @@ func TestLargeRequestsWaitOrAreRefused(t *testing.T) {
 // TestSizeIsKnownBeforeTheRequestIsRead fails if grpc-go changes the methods of [rawStream].
 func TestSizeIsKnownBeforeTheRequestIsRead(t *testing.T) {
 	raw := make(chan bool, 1)
-	api, _ := dialSmall(t, &fake{wait: func(ctx context.Context, _ leader.WaitRequest) (leader.Instance, error) {
+	api, _ := dialSmall(t, &fake{wait: func(ctx context.Context, _ api.WaitRequest) (api.Instance, error) {
 		_, ok := grpc.ServerTransportStreamFromContext(ctx).(rawStream)
 		raw <- ok
-		return leader.Instance{}, nil
+		return api.Instance{}, nil
 	}})
 	if _, err := api.WaitForInstanceStart(t.Context(), &durabletask.GetInstanceRequest{InstanceId: "a"}); err != nil || !<-raw {
 		t.Errorf("the stream of a call is no rawStream (%v)", err)
@@ -98,7 +98,7 @@ func TestSizeIsKnownBeforeTheRequestIsRead(t *testing.T) {
 
 func TestWaitsLeaveRoomForOtherCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api, budget := dialSmall(t, &fake{raise: func(leader.RaiseRequest) error { return nil }})
+		api, budget := dialSmall(t, &fake{raise: func(api.RaiseRequest) error { return nil }})
 		budget.Calls.Add(budget.Calls.Size() * 3 / 4)
 		if _, err := api.WaitForInstanceCompletion(t.Context(), &durabletask.GetInstanceRequest{InstanceId: "a"}); status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("one more wait: %v", err)
@@ -112,7 +112,7 @@ func TestWaitsLeaveRoomForOtherCalls(t *testing.T) {
 func TestLargeAnswersCountUntilTheyAreSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		input := make([]byte, 1<<20)
-		api, budget := dialSmall(t, &fake{status: func(leader.StatusRequest) (leader.Instance, error) { return leader.Instance{Input: input}, nil }})
+		api, budget := dialSmall(t, &fake{status: func(api.StatusRequest) (api.Instance, error) { return api.Instance{Input: input}, nil }})
 		get := func() error {
 			_, err := api.GetInstance(t.Context(), &durabletask.GetInstanceRequest{InstanceId: "a", GetInputsAndOutputs: true})
 			return err
@@ -134,8 +134,8 @@ func TestLargeAnswersCountUntilTheyAreSent(t *testing.T) {
 }
 
 func TestWatchersGetNoLargeStateWhileTooMuchWaitsToBeSent(t *testing.T) {
-	b := smallBackend{&fake{others: others{&asked{watch: func(context.Context, leader.WatchRequest) (leader.WatchAnswer, error) {
-		return leader.WatchAnswer{Instance: leader.Instance{CustomStatus: make([]byte, 1<<20)}}, nil
+	b := smallBackend{&fake{others: others{&asked{watch: func(context.Context, api.WatchRequest) (api.WatchAnswer, error) {
+		return api.WatchAnswer{Instance: api.Instance{CustomStatus: make([]byte, 1<<20)}}, nil
 	}}}}, memory.Divide(memory.Minimum)}
 	b.budget.Answers.Add(40 << 20)
 	_, conn := dialWith(t, b, Config{Logger: slog.New(slog.DiscardHandler)})

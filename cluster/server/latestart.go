@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/chans"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Programs with the Durable Task SDKs wait for instances that are not started yet: a child with a known ID, or what
@@ -20,8 +20,8 @@ const (
 )
 
 // waitAllowingLateStart is [Backend.Wait] for an instance that may not exist yet. It gives up early enough that a
-// caller with a deadline still hears [leader.ErrNotFound].
-func waitAllowingLateStart(ctx context.Context, b Backend, req leader.WaitRequest) (leader.Instance, error) {
+// caller with a deadline still hears [api.ErrNotFound].
+func waitAllowingLateStart(ctx context.Context, b Backend, req api.WaitRequest) (api.Instance, error) {
 	timeout := lateStartTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/4*3)
@@ -33,7 +33,7 @@ func waitAllowingLateStart(ctx context.Context, b Backend, req leader.WaitReques
 	for pause := firstLateStartPause; ; pause = min(2*pause, longestLateStartPause) {
 		in, err := b.Wait(ctx, req)
 		left := time.Until(last)
-		if !errors.Is(err, leader.ErrNotFound) || left <= 0 {
+		if !errors.Is(err, api.ErrNotFound) || left <= 0 {
 			return in, err
 		}
 		if !chans.Sleep(ctx, min(pause, left)) {

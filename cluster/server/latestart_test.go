@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The times are simulated.
@@ -37,11 +37,11 @@ func TestWaitForAnInstanceThatStartsLater(t *testing.T) {
 			for _, wait := range []method{client.WaitForInstanceStart, client.WaitForInstanceCompletion} {
 				synctest.Test(t, func(t *testing.T) {
 					starts := time.Now().Add(c.starts)
-					api := hub(t, &fake{wait: func(_ context.Context, r leader.WaitRequest) (leader.Instance, error) {
+					api := hub(t, &fake{wait: func(_ context.Context, r api.WaitRequest) (api.Instance, error) {
 						if time.Now().Before(starts) {
-							return leader.Instance{}, leader.ErrNotFound
+							return api.Instance{}, api.ErrNotFound
 						}
-						return leader.Instance{Ref: r.Instance, Status: history.Completed}, nil
+						return api.Instance{Ref: r.Instance, Status: history.Completed}, nil
 					}})
 					ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), c.headers...), c.deadline)
 					defer cancel()

@@ -14,11 +14,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // listFake remembers what it was asked.
@@ -32,15 +32,15 @@ func (f *listFake) Instances(_ context.Context, q cluster.InstancesQuery) (clust
 	f.asking.Lock()
 	defer f.asking.Unlock()
 	f.list = q
-	in := leader.Instance{Ref: leader.InstanceRef{ID: "a"}, Input: history.Payload("1"), Status: history.Failed}
-	return cluster.InstancesList{Instances: []*leader.Instance{&in}, Cursor: "next"}, nil
+	in := api.Instance{Ref: api.InstanceRef{ID: "a"}, Input: history.Payload("1"), Status: history.Failed}
+	return cluster.InstancesList{Instances: []*api.Instance{&in}, Cursor: "next"}, nil
 }
 
 func (f *listFake) EndedInstances(_ context.Context, q manage.EndedQuery) (manage.EndedList, error) {
 	f.asking.Lock()
 	defer f.asking.Unlock()
 	f.ended = q
-	return manage.EndedList{Instances: []leader.EndedInstance{{ID: "a"}, {ID: "b"}}, Cursor: "next"}, nil
+	return manage.EndedList{Instances: []api.EndedInstance{{ID: "a"}, {ID: "b"}}, Cursor: "next"}, nil
 }
 
 // TestQueryInstances: the calls of the Durable Task protocol are lists with a filter.

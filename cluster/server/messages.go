@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // messageService has the calls for messages that start their run, or have an ID of the caller.
@@ -29,7 +29,7 @@ func (s *messageService) SendMessage(ctx context.Context, m *reprisev1.SendMessa
 			return nil, err
 		}
 		if m.GetStart() != nil {
-			return s.orStart(ctx, m, leader.SendRequest{Name: event.GetName(), Data: wire.Payload(event.GetInput()), Tags: event.GetTags()})
+			return s.orStart(ctx, m, api.SendRequest{Name: event.GetName(), Data: wire.Payload(event.GetInput()), Tags: event.GetTags()})
 		}
 		_, err = plain.RaiseEvent(ctx, event)
 	case signal != nil && m.GetStart() == nil:
@@ -38,7 +38,7 @@ func (s *messageService) SendMessage(ctx context.Context, m *reprisev1.SendMessa
 		}
 		_, err = plain.SignalEntity(ctx, signal)
 	default:
-		err = fmt.Errorf("%w: want an event, or a signal without a start", leader.ErrInvalid)
+		err = fmt.Errorf("%w: want an event, or a signal without a start", api.ErrInvalid)
 	}
 	return &reprisev1.SendMessageResponse{}, err
 }
@@ -47,23 +47,23 @@ func (s *messageService) SendMessage(ctx context.Context, m *reprisev1.SendMessa
 func (s *messageService) SendUpdate(ctx context.Context, m *reprisev1.SendMessageRequest) (*reprisev1.SendMessageResponse, error) {
 	update := m.GetUpdate()
 	if update == nil || m.GetReceipt() {
-		return nil, fmt.Errorf("%w: want an update without a receipt", leader.ErrInvalid)
+		return nil, fmt.Errorf("%w: want an update without a receipt", api.ErrInvalid)
 	}
 	ctx, err := withMessage(ctx, m, history.KindUpdateRequested, update.GetName())
 	if err != nil {
 		return nil, err
 	}
 	if m.GetStart() != nil {
-		return s.orStart(ctx, m, leader.SendRequest{Update: true, Name: update.GetName(), Data: wire.Payload(update.GetInput()), Tags: update.GetTags()})
+		return s.orStart(ctx, m, api.SendRequest{Update: true, Name: update.GetName(), Data: wire.Payload(update.GetInput()), Tags: update.GetTags()})
 	}
 	reply, err := (&orchestrationService{backend: s.backend}).UpdateInstance(ctx, update)
 	return &reprisev1.SendMessageResponse{Reply: reply}, err
 }
 
 // orStart sends a message with the start of the request.
-func (s *messageService) orStart(ctx context.Context, m *reprisev1.SendMessageRequest, req leader.SendRequest) (_ *reprisev1.SendMessageResponse, err error) {
+func (s *messageService) orStart(ctx context.Context, m *reprisev1.SendMessageRequest, req api.SendRequest) (_ *reprisev1.SendMessageResponse, err error) {
 	if id := receiverOf(m); id == "" || id != m.GetStart().GetInstanceId() {
-		return nil, fmt.Errorf("%w: the start and the message need the same instance ID", leader.ErrInvalid)
+		return nil, fmt.Errorf("%w: the start and the message need the same instance ID", api.ErrInvalid)
 	}
 	if req.Start, err = startRequest(ctx, m.GetStart()); err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func withMessage(ctx context.Context, m *reprisev1.SendMessageRequest, kind hist
 	case who.ID == "" && m.GetReceipt():
 		return nil, errNoRequestID
 	case who.ID == "":
-		who = leader.RequestIdentity{ID: newID(), Sent: time.Now()}
+		who = api.RequestIdentity{ID: newID(), Sent: time.Now()}
 	}
 	who.Receipt = m.GetReceipt()
 	if id := m.GetMessageId(); id != "" {

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
@@ -13,16 +14,15 @@ import (
 	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/internal/wiretext"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // instanceRef returns the instance of a call. Its task hub comes from the metadata.
-func instanceRef(ctx context.Context, id string) (leader.InstanceRef, error) {
+func instanceRef(ctx context.Context, id string) (api.InstanceRef, error) {
 	hub, err := taskHub(ctx)
 	if err != nil {
-		return leader.InstanceRef{}, err
+		return api.InstanceRef{}, err
 	}
-	ref := leader.InstanceRef{Hub: hub, ID: history.InstanceID(id)}
+	ref := api.InstanceRef{Hub: hub, ID: history.InstanceID(id)}
 	return ref, history.ValidateOrchestrationID(ref.ID)
 }
 
@@ -36,8 +36,8 @@ func taskHub(ctx context.Context) (history.TaskHub, error) {
 }
 
 // identity returns the request ID of a call and its time; the zero value if there is none.
-func identity(ctx context.Context) (leader.RequestIdentity, error) {
-	if who, ok := ctx.Value(identityKey{}).(leader.RequestIdentity); ok {
+func identity(ctx context.Context) (api.RequestIdentity, error) {
+	if who, ok := ctx.Value(identityKey{}).(api.RequestIdentity); ok {
 		return who, nil
 	}
 	who, err := intake.Identity(first(ctx, intake.RequestIDKey), first(ctx, intake.RequestTimeKey))
@@ -48,16 +48,16 @@ func identity(ctx context.Context) (leader.RequestIdentity, error) {
 }
 
 // identityOrNew is [identity] for calls that need a request ID. A call without one gets a new one.
-func identityOrNew(ctx context.Context) (leader.RequestIdentity, error) {
+func identityOrNew(ctx context.Context) (api.RequestIdentity, error) {
 	who, err := identity(ctx)
 	if err == nil && who.ID == "" {
-		who = leader.RequestIdentity{ID: newID(), Sent: time.Now()}
+		who = api.RequestIdentity{ID: newID(), Sent: time.Now()}
 	}
 	return who, err
 }
 
 // changedInstance returns the instance that a call changes, and the identity of the call.
-func changedInstance(ctx context.Context, id string) (ref leader.InstanceRef, who leader.RequestIdentity, err error) {
+func changedInstance(ctx context.Context, id string) (ref api.InstanceRef, who api.RequestIdentity, err error) {
 	if ref, err = instanceRef(ctx, id); err != nil {
 		return ref, who, err
 	}
@@ -83,7 +83,7 @@ func isOwnClient(ctx context.Context) bool { return first(ctx, "reprise-leader-t
 
 // run returns which run of the instance a call is for; empty: any. Clients send it to reach only
 // the instance that they have started.
-func run(ctx context.Context) leader.Run { return leader.Run(first(ctx, intake.RunKey)) }
+func run(ctx context.Context) api.Run { return api.Run(first(ctx, intake.RunKey)) }
 
 // traceOf returns the trace of a call: that of its request, or else that of its metadata.
 func traceOf(ctx context.Context, m *durabletask.TraceContext) history.Trace {

@@ -20,7 +20,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // network is what a client finds at each address, in simulated time.
@@ -64,7 +63,7 @@ func newMember(id string, addresses ...string) *member {
 	m := &member{id: id}
 	m.fake = &fake{
 		describe: func() (api.Cluster, error) { return d, nil },
-		raise:    func(leader.RaiseRequest) error { m.raised.Add(1); return nil },
+		raise:    func(api.RaiseRequest) error { m.raised.Add(1); return nil },
 	}
 	return m
 }

@@ -20,16 +20,16 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestMetrics(t *testing.T) {
-	s, conn := dial(t, &fake{start: func(r leader.StartRequest) (leader.StartAnswer, error) {
+	s, conn := dial(t, &fake{start: func(r api.StartRequest) (api.StartAnswer, error) {
 		if r.Name == "full" {
-			return leader.StartAnswer{}, leader.ErrOverloaded
+			return api.StartAnswer{}, api.ErrOverloaded
 		}
-		return leader.StartAnswer{}, nil
+		return api.StartAnswer{}, nil
 	}})
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(s.metrics.all()...)

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // orchestrationService has the calls about orchestrations that the Durable Task protocol lacks.
@@ -33,7 +33,7 @@ func (s *orchestrationService) ExecuteInstance(ctx context.Context, m *reprisev1
 		return nil, err
 	}
 	if req.Identity.ID == "" {
-		req.Identity = leader.RequestIdentity{ID: newID(), Sent: time.Now()}
+		req.Identity = api.RequestIdentity{ID: newID(), Sent: time.Now()}
 	}
 	patient, cancel := context.WithTimeout(ctx, executePatience)
 	defer cancel()
@@ -58,7 +58,7 @@ func (s *orchestrationService) QueryInstance(ctx context.Context, m *reprisev1.Q
 	if err != nil {
 		return nil, err
 	}
-	a, err := s.backend.Query(ctx, leader.QueryRequest{Instance: ref, Run: run(ctx), Name: m.GetName(), Input: wire.Payload(m.GetInput())})
+	a, err := s.backend.Query(ctx, api.QueryRequest{Instance: ref, Run: run(ctx), Name: m.GetName(), Input: wire.Payload(m.GetInput())})
 	if err != nil {
 		return nil, fmt.Errorf("query %q of %q: %w", m.GetName(), ref.ID, err)
 	}
@@ -73,15 +73,15 @@ func (s *orchestrationService) UpdateInstance(ctx context.Context, m *reprisev1.
 		return nil, err
 	}
 	if who.ID == "" {
-		who = leader.RequestIdentity{ID: newID(), Sent: time.Now()}
+		who = api.RequestIdentity{ID: newID(), Sent: time.Now()}
 	}
-	r, err := s.backend.Update(ctx, leader.UpdateRequest{Instance: ref, Run: run(ctx), Name: m.GetName(), Input: wire.Payload(m.GetInput()), Tags: m.GetTags(), Identity: who})
+	r, err := s.backend.Update(ctx, api.UpdateRequest{Instance: ref, Run: run(ctx), Name: m.GetName(), Input: wire.Payload(m.GetInput()), Tags: m.GetTags(), Identity: who})
 	if err != nil {
 		return nil, fmt.Errorf("update %q of %q: %w", m.GetName(), ref.ID, err)
 	}
 	return replyToWire(r), nil
 }
 
-func replyToWire(r leader.UpdateReply) *reprisev1.UpdateInstanceResponse {
+func replyToWire(r api.UpdateReply) *reprisev1.UpdateInstanceResponse {
 	return &reprisev1.UpdateInstanceResponse{Result: wire.FromPayload(r.Result), Failure: wire.FromFailure(r.Failure), Refused: r.Refused, FreesId: r.FreesID}
 }

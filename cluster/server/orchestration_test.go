@@ -17,47 +17,48 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // asked answers queries, updates and watchers.
 type asked struct {
 	idle
-	query  func(leader.QueryRequest) (leader.QueryAnswer, error)
-	update func(leader.UpdateRequest) (leader.UpdateReply, error)
-	watch  func(context.Context, leader.WatchRequest) (leader.WatchAnswer, error)
+	query  func(api.QueryRequest) (api.QueryAnswer, error)
+	update func(api.UpdateRequest) (api.UpdateReply, error)
+	watch  func(context.Context, api.WatchRequest) (api.WatchAnswer, error)
 }
 
-func (f *asked) Watch(ctx context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
+func (f *asked) Watch(ctx context.Context, r api.WatchRequest) (api.WatchAnswer, error) {
 	return f.watch(ctx, r)
 }
 
-func (f *asked) Update(_ context.Context, r leader.UpdateRequest) (leader.UpdateReply, error) {
+func (f *asked) Update(_ context.Context, r api.UpdateRequest) (api.UpdateReply, error) {
 	return f.update(r)
 }
 
-func (f *asked) Query(_ context.Context, r leader.QueryRequest) (leader.QueryAnswer, error) {
+func (f *asked) Query(_ context.Context, r api.QueryRequest) (api.QueryAnswer, error) {
 	return f.query(r)
 }
 
 func TestQuery(t *testing.T) {
 	for _, c := range []struct {
-		answer leader.QueryAnswer
+		answer api.QueryAnswer
 		err    error
 		code   codes.Code
 		reason string
 	}{
-		{answer: leader.QueryAnswer{Result: history.Payload("7")}},
-		{answer: leader.QueryAnswer{Failure: &history.Failure{Message: "no", Code: "shop.no"}}},
-		{err: fmt.Errorf("%w: query", leader.ErrNoHandler), code: codes.FailedPrecondition, reason: "no-handler"},
-		{err: leader.ErrUnbound, code: codes.FailedPrecondition, reason: "unbound"},
-		{err: leader.ErrNotFound, code: codes.NotFound, reason: "not-found"},
+		{answer: api.QueryAnswer{Result: history.Payload("7")}},
+		{answer: api.QueryAnswer{Failure: &history.Failure{Message: "no", Code: "shop.no"}}},
+		{err: fmt.Errorf("%w: query", contract.ErrNoHandler), code: codes.FailedPrecondition, reason: "no-handler"},
+		{err: contract.ErrUnbound, code: codes.FailedPrecondition, reason: "unbound"},
+		{err: api.ErrNotFound, code: codes.NotFound, reason: "not-found"},
 	} {
-		var got leader.QueryRequest
-		_, conn := dial(t, &fake{others: others{&asked{query: func(r leader.QueryRequest) (leader.QueryAnswer, error) {
+		var got api.QueryRequest
+		_, conn := dial(t, &fake{others: others{&asked{query: func(r api.QueryRequest) (api.QueryAnswer, error) {
 			got = r
 			return c.answer, c.err
 		}}}})
@@ -65,7 +66,7 @@ func TestQuery(t *testing.T) {
 		var trailer metadata.MD
 		m, err := reprisev1.NewOrchestrationServiceClient(conn).QueryInstance(ctx,
 			&reprisev1.QueryInstanceRequest{InstanceId: "i", Name: "q", Input: wrapperspb.Bytes([]byte("1"))}, grpc.Trailer(&trailer))
-		if want := (leader.InstanceRef{Hub: "h", ID: "i"}); got.Instance != want || got.Name != "q" || string(got.Input) != "1" {
+		if want := (api.InstanceRef{Hub: "h", ID: "i"}); got.Instance != want || got.Name != "q" || string(got.Input) != "1" {
 			t.Errorf("asked %+v", got)
 		}
 		if status.Code(err) != c.code || c.reason != "" && trailer.Get("reprise-error")[0] != c.reason {
@@ -78,9 +79,9 @@ func TestQuery(t *testing.T) {
 }
 
 func TestUpdate(t *testing.T) {
-	var got leader.UpdateRequest
-	reply := leader.UpdateReply{Refused: true, Failure: &history.Failure{Message: "no"}}
-	_, conn := dial(t, &fake{others: others{&asked{update: func(r leader.UpdateRequest) (leader.UpdateReply, error) {
+	var got api.UpdateRequest
+	reply := api.UpdateReply{Refused: true, Failure: &history.Failure{Message: "no"}}
+	_, conn := dial(t, &fake{others: others{&asked{update: func(r api.UpdateRequest) (api.UpdateReply, error) {
 		got = r
 		return reply, nil
 	}}}})
@@ -93,7 +94,7 @@ func TestUpdate(t *testing.T) {
 	if got.Identity.ID != "r" || got.Identity.Sent.UnixNano() != 7 || got.Instance.ID != "i" || got.Name != "u" || string(got.Input) != "1" {
 		t.Errorf("asked %+v", got)
 	}
-	reply = leader.UpdateReply{Result: history.Payload("2")}
+	reply = api.UpdateReply{Result: history.Payload("2")}
 	m, err = c.UpdateInstance(t.Context(), req)
 	if err != nil || m.GetRefused() || string(m.GetResult().GetValue()) != "2" || !anyHex.MatchString(got.Identity.ID) || got.Identity.Sent.IsZero() {
 		t.Errorf("without an identity: %v, %v, %+v", m, err, got.Identity)
@@ -103,26 +104,26 @@ func TestUpdate(t *testing.T) {
 // TestExecute: the call does not wait for ever. When it stops waiting, the start is committed.
 func TestExecute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var executed, again leader.StartRequest
-		running := make(chan leader.Instance)
+		var executed, again api.StartRequest
+		running := make(chan api.Instance)
 		b := &fake{
-			start: func(r leader.StartRequest) (leader.StartAnswer, error) {
+			start: func(r api.StartRequest) (api.StartAnswer, error) {
 				again = r
-				return leader.StartAnswer{Execution: "x1"}, nil
+				return api.StartAnswer{Execution: "x1"}, nil
 			},
-			execute: func(ctx context.Context, r leader.StartRequest) (leader.Instance, error) {
+			execute: func(ctx context.Context, r api.StartRequest) (api.Instance, error) {
 				executed = r
 				select {
 				case in := <-running:
 					return in, nil
 				case <-ctx.Done():
-					return leader.Instance{}, ctx.Err()
+					return api.Instance{}, ctx.Err()
 				}
 			},
 		}
 		s := &orchestrationService{backend: b}
 		req := &reprisev1.ExecuteInstanceRequest{Start: &durabletask.CreateInstanceRequest{InstanceId: "i", Name: "o", Input: wrapperspb.Bytes([]byte("1"))}}
-		go func() { running <- leader.Instance{Status: history.Completed, Output: history.Payload("2")} }()
+		go func() { running <- api.Instance{Status: history.Completed, Output: history.Payload("2")} }()
 		m, err := s.ExecuteInstance(t.Context(), req)
 		if err != nil || string(m.GetState().GetOutput().GetValue()) != "2" || executed.Name != "o" || string(executed.Input) != "1" || executed.Identity.ID == "" {
 			t.Errorf("%v, %v, executed %+v", m, err, executed)
@@ -135,14 +136,14 @@ func TestExecute(t *testing.T) {
 		if _, err = s.ExecuteInstance(ctx, req); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a caller without patience: %v", err)
 		}
-		b.start = func(leader.StartRequest) (leader.StartAnswer, error) { return leader.StartAnswer{}, leader.ErrExists }
-		if _, err = s.ExecuteInstance(t.Context(), req); !errors.Is(err, leader.ErrExists) {
+		b.start = func(api.StartRequest) (api.StartAnswer, error) { return api.StartAnswer{}, api.ErrExists }
+		if _, err = s.ExecuteInstance(t.Context(), req); !errors.Is(err, api.ErrExists) {
 			t.Errorf("one whose start was never committed, of an ID in use: %v", err)
 		}
-		b.execute = func(context.Context, leader.StartRequest) (leader.Instance, error) {
-			return leader.Instance{}, leader.ErrExists
+		b.execute = func(context.Context, api.StartRequest) (api.Instance, error) {
+			return api.Instance{}, api.ErrExists
 		}
-		if _, err = s.ExecuteInstance(t.Context(), req); !errors.Is(err, leader.ErrExists) {
+		if _, err = s.ExecuteInstance(t.Context(), req); !errors.Is(err, api.ErrExists) {
 			t.Errorf("an ID in use: %v", err)
 		}
 	})

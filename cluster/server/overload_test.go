@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // countingBackend passes on the task hubs of refused calls.
@@ -24,7 +24,7 @@ type countingBackend struct {
 func (b countingBackend) CountRefusal(hub history.TaskHub, _ error) { b.refused <- hub }
 
 func TestNewWorkLeavesRoomForManagement(t *testing.T) {
-	f := &fake{terminate: func(leader.TerminateRequest) error { return nil }}
+	f := &fake{terminate: func(api.TerminateRequest) error { return nil }}
 	b := countingBackend{smallBackend{f, memory.Divide(memory.Minimum)}, make(chan history.TaskHub, 2)}
 	_, conn := dialWith(t, b, Config{Logger: slog.New(slog.DiscardHandler)})
 	api := durabletask.NewTaskHubSidecarServiceClient(conn)

@@ -38,7 +38,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // mayCall lists who may call each method in the task hub orders. The roles are those of callers.
@@ -222,9 +221,9 @@ func TestWhoMayCallWhat(t *testing.T) {
 		`- {name: expired, token: {hash: `+expiredHash+`, expires: 2020-01-01}, roles: {"*": administer}}`,
 		`issuers: {name: corp, url: "`+idp.URL+`", audience: reprise, grants: {claims: {groups: shop}, roles: {orders: operate}}}`)
 	tokens["metrics"], tokens["JWT operate"] = scraper, idp.Token(inShop)
-	stale := func() error { return leader.ErrStale }
+	stale := func() error { return api.ErrStale }
 	s, dial := secured(t, ours, control, &fake{
-		complete: func(leader.CompleteRequest) error { return stale() }, beat: func(leader.HeartbeatRequest) error { return stale() },
+		complete: func(api.CompleteRequest) error { return stale() }, beat: func(api.HeartbeatRequest) error { return stale() },
 		describe:   func() (api.Cluster, error) { return api.Cluster{}, nil },
 		entityFake: entityFake{entities: func(cluster.EntitiesQuery) (cluster.EntitiesList, error) { return cluster.EntitiesList{}, nil }},
 		others:     others{idle{}},

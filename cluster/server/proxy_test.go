@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // serveHTTP serves HTTP/2 without TLS at the address of the tunnel.
@@ -67,42 +67,42 @@ type ending struct {
 
 func endsAfter(d time.Duration) ending {
 	e := ending{newMember("ours", "unreachable:4001"), time.Now().Add(d)}
-	e.wait = func(ctx context.Context, _ leader.WaitRequest) (leader.Instance, error) { return e.await(ctx) }
-	e.start = func(r leader.StartRequest) (leader.StartAnswer, error) {
+	e.wait = func(ctx context.Context, _ api.WaitRequest) (api.Instance, error) { return e.await(ctx) }
+	e.start = func(r api.StartRequest) (api.StartAnswer, error) {
 		if time.Since(r.Identity.Sent) > 10*time.Minute {
-			return leader.StartAnswer{}, leader.ErrRequestExpired
+			return api.StartAnswer{}, api.ErrRequestExpired
 		}
-		return leader.StartAnswer{Execution: "x", Started: true}, nil
+		return api.StartAnswer{Execution: "x", Started: true}, nil
 	}
-	e.execute = func(ctx context.Context, r leader.StartRequest) (leader.Instance, error) {
+	e.execute = func(ctx context.Context, r api.StartRequest) (api.Instance, error) {
 		if _, err := e.start(r); err != nil {
-			return leader.Instance{}, err
+			return api.Instance{}, err
 		}
 		return e.await(ctx)
 	}
 	return e
 }
 
-func (e ending) await(ctx context.Context) (leader.Instance, error) {
+func (e ending) await(ctx context.Context) (api.Instance, error) {
 	select {
 	case <-time.After(time.Until(e.at)):
-		return leader.Instance{Status: history.Completed}, nil
+		return api.Instance{Status: history.Completed}, nil
 	case <-ctx.Done():
-		return leader.Instance{}, ctx.Err()
+		return api.Instance{}, ctx.Err()
 	}
 }
 
-func (e ending) Watch(ctx context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
-	if r.Seen == (leader.Seen{}) {
-		return leader.WatchAnswer{Instance: leader.Instance{Status: history.Running}, Seen: leader.Seen{Epoch: 1}}, nil
+func (e ending) Watch(ctx context.Context, r api.WatchRequest) (api.WatchAnswer, error) {
+	if r.Seen == (api.Seen{}) {
+		return api.WatchAnswer{Instance: api.Instance{Status: history.Running}, Seen: api.Seen{Epoch: 1}}, nil
 	}
 	in, err := e.await(ctx)
-	return leader.WatchAnswer{Instance: in}, err
+	return api.WatchAnswer{Instance: in}, err
 }
 
-func (e ending) Update(ctx context.Context, _ leader.UpdateRequest) (leader.UpdateReply, error) {
+func (e ending) Update(ctx context.Context, _ api.UpdateRequest) (api.UpdateReply, error) {
 	_, err := e.await(ctx)
-	return leader.UpdateReply{}, err
+	return api.UpdateReply{}, err
 }
 
 func TestWaitsOutlastProxyTimeout(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/purgejob"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // maxBatch is how many instances a request can name.
@@ -29,7 +29,7 @@ func (s *taskHubService) PurgeInstances(ctx context.Context, m *durabletask.Purg
 	case m.GetInstanceBatch() == nil:
 		ids = []string{m.GetInstanceId()}
 	case len(ids) > maxBatch:
-		return nil, fmt.Errorf("%w: purge %d instances: at most %d are allowed in one request", leader.ErrInvalid, len(ids), maxBatch)
+		return nil, fmt.Errorf("%w: purge %d instances: at most %d are allowed in one request", api.ErrInvalid, len(ids), maxBatch)
 	}
 	who, err := identity(ctx)
 	if err != nil {
@@ -49,8 +49,8 @@ func (s *taskHubService) PurgeInstances(ctx context.Context, m *durabletask.Purg
 		if one.ID != "" && len(ids) > 1 {
 			one.ID = fmt.Sprintf("%s/%d", who.ID, i)
 		}
-		purged, err := s.backend.Purge(ctx, leader.PurgeRequest{Instance: ref, Run: run(ctx), Identity: one}, m.GetRecursive())
-		missing := errors.Is(err, leader.ErrNotFound) || errors.Is(err, leader.ErrNotEnded)
+		purged, err := s.backend.Purge(ctx, api.PurgeRequest{Instance: ref, Run: run(ctx), Identity: one}, m.GetRecursive())
+		missing := errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrNotEnded)
 		if err != nil && (m.GetStrict() || !missing) {
 			return nil, fmt.Errorf("purge %q: %w", ref.ID, err)
 		}
@@ -83,10 +83,10 @@ func (s *taskHubService) purgeMatching(ctx context.Context, m *durabletask.Purge
 	}
 	result, err := purgejob.Run(ctx, s.backend, purgejob.Request{
 		Hub: hub, Filter: filter, Recursive: m.GetRecursive(), Identity: who, Execution: history.ExecutionID(newID()),
-		Wait: func(job leader.InstanceRef, _ int64) error {
+		Wait: func(job api.InstanceRef, _ int64) error {
 			patient, cancel := context.WithTimeout(ctx, patience)
 			defer cancel()
-			if _, err := s.backend.Wait(patient, leader.WaitRequest{Instance: job, Ended: true}); patient.Err() == nil {
+			if _, err := s.backend.Wait(patient, api.WaitRequest{Instance: job, Ended: true}); patient.Err() == nil {
 				return err
 			}
 			return nil

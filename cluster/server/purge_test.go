@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // purges answers by instance ID.
@@ -19,7 +19,7 @@ type purges struct {
 	errs map[string]error
 }
 
-func (p purges) Purge(_ context.Context, r leader.PurgeRequest, children bool) (int64, error) {
+func (p purges) Purge(_ context.Context, r api.PurgeRequest, children bool) (int64, error) {
 	err := p.errs[string(r.Instance.ID)]
 	switch {
 	case err != nil:
@@ -31,7 +31,7 @@ func (p purges) Purge(_ context.Context, r leader.PurgeRequest, children bool) (
 }
 
 func TestPurgeInstances(t *testing.T) {
-	backend := purges{errs: map[string]error{"none": leader.ErrNotFound, "live": leader.ErrNotEnded}}
+	backend := purges{errs: map[string]error{"none": api.ErrNotFound, "live": api.ErrNotEnded}}
 	one := func(id string) *durabletask.PurgeInstancesRequest_InstanceId {
 		return &durabletask.PurgeInstancesRequest_InstanceId{InstanceId: id}
 	}

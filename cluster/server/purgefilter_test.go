@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // oneJob is a cluster with one job.
@@ -39,11 +38,11 @@ func TestPurgeByFilter(t *testing.T) {
 	b := &oneJob{view: api.Job{Status: history.Completed, Done: 3}}
 	_, conn := dial(t, &fake{
 		others: others{b},
-		wait: func(_ context.Context, r leader.WaitRequest) (leader.Instance, error) {
+		wait: func(_ context.Context, r api.WaitRequest) (api.Instance, error) {
 			if r.Instance.Hub != jobs.Hub || r.Instance.ID != b.started.ID || !r.Ended {
 				t.Errorf("waits for %+v", r)
 			}
-			return leader.Instance{}, nil
+			return api.Instance{}, nil
 		},
 	})
 	from := timestamppb.Now()
@@ -76,7 +75,7 @@ func TestPurgeByFilterThatDoesNotFinish(t *testing.T) {
 	} {
 		_, conn := dial(t, &fake{
 			others: others{&oneJob{view: api.Job{Matched: 3, Status: c.status, Done: 2, Failed: c.failed}}},
-			wait:   func(context.Context, leader.WaitRequest) (leader.Instance, error) { return leader.Instance{}, nil },
+			wait:   func(context.Context, api.WaitRequest) (api.Instance, error) { return api.Instance{}, nil },
 		})
 		answer, err := durabletask.NewTaskHubSidecarServiceClient(conn).PurgeInstances(t.Context(), &durabletask.PurgeInstancesRequest{
 			Request: &durabletask.PurgeInstancesRequest_PurgeInstanceFilter{PurgeInstanceFilter: &durabletask.PurgeInstanceFilter{CreatedTimeFrom: timestamppb.Now()}},

@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // receiptService has the calls that leave a receipt.
@@ -22,7 +21,7 @@ type receiptService struct {
 // receiptKey marks the context of a call whose [identity] is that of a receipt.
 type receiptKey struct{}
 
-var errNoRequestID = fmt.Errorf("%w: a call with a receipt needs the metadata reprise-request-id", leader.ErrInvalid)
+var errNoRequestID = fmt.Errorf("%w: a call with a receipt needs the metadata reprise-request-id", api.ErrInvalid)
 
 var errOtherCluster = api.Errorf(api.CodeOtherCluster, "another cluster answers")
 
@@ -56,7 +55,7 @@ func withReceipt[Q, A any](ctx context.Context, b Backend, call func(context.Con
 // StartWithReceipt starts an orchestration.
 func (s *receiptService) StartWithReceipt(ctx context.Context, m *durabletask.CreateInstanceRequest) (*durabletask.CreateInstanceResponse, error) {
 	if m.GetInstanceId() == "" { // each copy would get another one
-		return nil, fmt.Errorf("%w: a start with a receipt needs an instance ID", leader.ErrInvalid)
+		return nil, fmt.Errorf("%w: a start with a receipt needs an instance ID", api.ErrInvalid)
 	}
 	return withReceipt(ctx, s.plain.backend, s.plain.StartInstance, m)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // repriseService has the other calls that the Durable Task protocol lacks.
@@ -57,9 +56,9 @@ func (s *repriseService) GetInstanceDetail(ctx context.Context, m *reprisev1.Get
 	if err != nil {
 		return nil, err
 	}
-	in, err := s.backend.Status(ctx, leader.StatusRequest{Instance: ref, Run: run(ctx), Payloads: m.GetPayloads()})
+	in, err := s.backend.Status(ctx, api.StatusRequest{Instance: ref, Run: run(ctx), Payloads: m.GetPayloads()})
 	switch {
-	case errors.Is(err, leader.ErrNotFound) && !errors.Is(err, leader.ErrRetired): // the text of that error says more
+	case errors.Is(err, api.ErrNotFound) && !errors.Is(err, api.ErrRetired): // the text of that error says more
 		return &reprisev1.GetInstanceDetailResponse{}, nil
 	case err != nil:
 		return nil, err

@@ -6,9 +6,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // RewindInstance lets an instance that has failed run on from before its failure.
@@ -20,7 +20,7 @@ func (s *taskHubService) RewindInstance(ctx context.Context, m *durabletask.Rewi
 	if err != nil {
 		return nil, err
 	}
-	req := leader.RewindRequest{
+	req := api.RewindRequest{
 		Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Identity: who,
 		Undone: history.Undone(m.GetUndone()),
 	}

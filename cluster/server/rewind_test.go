@@ -17,20 +17,19 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func (f *fake) Rewind(_ context.Context, r leader.RewindRequest) error { return f.rewind(r) }
+func (f *fake) Rewind(_ context.Context, r api.RewindRequest) error { return f.rewind(r) }
 
 func TestRewindInstance(t *testing.T) {
-	var got leader.RewindRequest
+	var got api.RewindRequest
 	answer := error(nil)
-	_, conn := dial(t, &fake{rewind: func(r leader.RewindRequest) error { got = r; return answer }})
+	_, conn := dial(t, &fake{rewind: func(r api.RewindRequest) error { got = r; return answer }})
 	c := durabletask.NewTaskHubSidecarServiceClient(conn)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "taskhub", "shop", "reprise-request-id", "r1", "reprise-request-time", "5000000000")
 	_, err := c.RewindInstance(ctx, &durabletask.RewindInstanceRequest{InstanceId: "i", Reason: wrapperspb.String("mended")})
-	want := leader.RewindRequest{
-		Instance: leader.InstanceRef{Hub: "shop", ID: "i"}, Reason: "mended", Identity: leader.RequestIdentity{ID: "r1", Sent: time.Unix(5, 0).UTC()},
+	want := api.RewindRequest{
+		Instance: api.InstanceRef{Hub: "shop", ID: "i"}, Reason: "mended", Identity: api.RequestIdentity{ID: "r1", Sent: time.Unix(5, 0).UTC()},
 	}
 	if err != nil || got != want {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
@@ -38,7 +37,7 @@ func TestRewindInstance(t *testing.T) {
 	for _, refusal := range []struct {
 		answer error
 		code   codes.Code
-	}{{leader.ErrNotFound, codes.NotFound}, {fmt.Errorf("%w: it is Running", leader.ErrNotRewindable), codes.FailedPrecondition}} {
+	}{{api.ErrNotFound, codes.NotFound}, {fmt.Errorf("%w: it is Running", api.ErrNotRewindable), codes.FailedPrecondition}} {
 		answer = refusal.answer
 		if _, err := c.RewindInstance(ctx, &durabletask.RewindInstanceRequest{InstanceId: "i"}); status.Code(err) != refusal.code {
 			t.Errorf("%v: %v, want %v", refusal.answer, err, refusal.code)

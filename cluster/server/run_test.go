@@ -11,37 +11,37 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestRun: every call about an instance passes on the run that the caller names, and the caller
 // learns that the run was replaced.
 func TestRun(t *testing.T) {
-	check := func(r leader.Run) error {
+	check := func(r api.Run) error {
 		if r != "x1" {
 			t.Errorf("the request is for run %q", r)
 		}
-		return leader.ErrReplaced
+		return api.ErrReplaced
 	}
-	one := func(r leader.Run) (leader.Instance, error) { return leader.Instance{}, check(r) }
+	one := func(r api.Run) (api.Instance, error) { return api.Instance{}, check(r) }
 	_, conn := dial(t, &fake{
-		terminate: func(r leader.TerminateRequest) error { return check(r.Run) },
-		raise:     func(r leader.RaiseRequest) error { return check(r.Run) },
-		cancel:    func(r leader.CancelRequest) error { return check(r.Run) },
-		status:    func(r leader.StatusRequest) (leader.Instance, error) { return one(r.Run) },
-		wait:      func(_ context.Context, r leader.WaitRequest) (leader.Instance, error) { return one(r.Run) },
-		history: func(r leader.HistoryRequest) (leader.HistoryPage, error) {
-			return leader.HistoryPage{}, check(r.Run)
+		terminate: func(r api.TerminateRequest) error { return check(r.Run) },
+		raise:     func(r api.RaiseRequest) error { return check(r.Run) },
+		cancel:    func(r api.CancelRequest) error { return check(r.Run) },
+		status:    func(r api.StatusRequest) (api.Instance, error) { return one(r.Run) },
+		wait:      func(_ context.Context, r api.WaitRequest) (api.Instance, error) { return one(r.Run) },
+		history: func(r api.HistoryRequest) (api.HistoryPage, error) {
+			return api.HistoryPage{}, check(r.Run)
 		},
 		others: others{&asked{
-			query: func(r leader.QueryRequest) (leader.QueryAnswer, error) { return leader.QueryAnswer{}, check(r.Run) },
-			update: func(r leader.UpdateRequest) (leader.UpdateReply, error) {
-				return leader.UpdateReply{}, check(r.Run)
+			query: func(r api.QueryRequest) (api.QueryAnswer, error) { return api.QueryAnswer{}, check(r.Run) },
+			update: func(r api.UpdateRequest) (api.UpdateReply, error) {
+				return api.UpdateReply{}, check(r.Run)
 			},
-			watch: func(_ context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
-				return leader.WatchAnswer{}, check(r.Run)
+			watch: func(_ context.Context, r api.WatchRequest) (api.WatchAnswer, error) {
+				return api.WatchAnswer{}, check(r.Run)
 			},
 		}},
 	})

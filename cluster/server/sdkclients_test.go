@@ -16,11 +16,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // emptiedHubs remembers which task hubs were emptied.
@@ -50,12 +50,12 @@ func TestCreateAndDeleteTaskHub(t *testing.T) {
 }
 
 func TestSkipGracefulTerminations(t *testing.T) {
-	c := hub(t, &fake{terminate: func(r leader.TerminateRequest) error {
+	c := hub(t, &fake{terminate: func(r api.TerminateRequest) error {
 		if !r.Strict || r.Recurse || string(r.Reason) != `"stuck"` {
 			t.Errorf("%+v", r)
 		}
 		return map[history.InstanceID]error{
-			"none": leader.ErrNotFound, "ended": leader.ErrEnded, "locks": leader.ErrNotEnded, "away": cluster.ErrUnavailable,
+			"none": api.ErrNotFound, "ended": api.ErrEnded, "locks": api.ErrNotEnded, "away": cluster.ErrUnavailable,
 		}[r.Instance.ID]
 	}})
 	for _, s := range []struct {
@@ -95,7 +95,7 @@ func TestImpossibleInstanceDoesNotExist(t *testing.T) {
 
 func TestListedEntityAlwaysHasTime(t *testing.T) {
 	answer, err := hub(t, &fake{entityFake: entityFake{entities: func(cluster.EntitiesQuery) (cluster.EntitiesList, error) {
-		return cluster.EntitiesList{Entities: []leader.Entity{{Backlog: 1}}}, nil
+		return cluster.EntitiesList{Entities: []api.Entity{{Backlog: 1}}}, nil
 	}}}).QueryEntities(t.Context(), &durabletask.QueryEntitiesRequest{})
 	if err != nil {
 		t.Fatal(err)
@@ -108,9 +108,9 @@ func TestListedEntityAlwaysHasTime(t *testing.T) {
 func TestSignalHasIdentityOfItsMessage(t *testing.T) {
 	for ahead, want := range map[time.Duration][]string{0: {"r"}, time.Hour: {""}, -time.Hour: {"r", ""}} {
 		var got []string
-		_, err := hub(t, &fake{entityFake: entityFake{signal: func(r leader.SignalRequest) error {
+		_, err := hub(t, &fake{entityFake: entityFake{signal: func(r api.SignalRequest) error {
 			if got = append(got, r.Identity.ID); ahead < 0 && r.Identity.ID != "" {
-				return &leader.ExpiredError{}
+				return &api.ExpiredError{}
 			}
 			return nil
 		}}}).SignalEntity(t.Context(), &durabletask.SignalEntityRequest{
@@ -123,10 +123,10 @@ func TestSignalHasIdentityOfItsMessage(t *testing.T) {
 }
 
 func TestOnlyOwnClientWaitsThroughSuspension(t *testing.T) {
-	var got leader.WaitRequest
-	c := hub(t, &fake{wait: func(_ context.Context, r leader.WaitRequest) (leader.Instance, error) {
+	var got api.WaitRequest
+	c := hub(t, &fake{wait: func(_ context.Context, r api.WaitRequest) (api.Instance, error) {
 		got = r
-		return leader.Instance{}, nil
+		return api.Instance{}, nil
 	}})
 	for want, md := range map[bool][]string{true: nil, false: {"reprise-leader-timeout", "4s"}} {
 		_, err := c.WaitForInstanceStart(metadata.AppendToOutgoingContext(t.Context(), md...), &durabletask.GetInstanceRequest{InstanceId: "i"})

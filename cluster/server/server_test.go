@@ -35,22 +35,21 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // fake is a backend with function fields.
 type fake struct {
-	start     func(leader.StartRequest) (leader.StartAnswer, error)
-	execute   func(context.Context, leader.StartRequest) (leader.Instance, error)
-	terminate func(leader.TerminateRequest) error
-	raise     func(leader.RaiseRequest) error
-	cancel    func(leader.CancelRequest) error
-	rewind    func(leader.RewindRequest) error
-	complete  func(leader.CompleteRequest) error
-	beat      func(leader.HeartbeatRequest) error
-	status    func(leader.StatusRequest) (leader.Instance, error)
-	wait      func(context.Context, leader.WaitRequest) (leader.Instance, error)
-	history   func(leader.HistoryRequest) (leader.HistoryPage, error)
+	start     func(api.StartRequest) (api.StartAnswer, error)
+	execute   func(context.Context, api.StartRequest) (api.Instance, error)
+	terminate func(api.TerminateRequest) error
+	raise     func(api.RaiseRequest) error
+	cancel    func(api.CancelRequest) error
+	rewind    func(api.RewindRequest) error
+	complete  func(api.CompleteRequest) error
+	beat      func(api.HeartbeatRequest) error
+	status    func(api.StatusRequest) (api.Instance, error)
+	wait      func(context.Context, api.WaitRequest) (api.Instance, error)
+	history   func(api.HistoryRequest) (api.HistoryPage, error)
 	describe  func() (api.Cluster, error)
 	entityFake
 	listFake
@@ -66,22 +65,22 @@ func (*fake) ClusterID() string                                          { retur
 func (*fake) CountRefusal(history.TaskHub, error)                        {}
 func (*fake) AnswerRefused(context.Context, workers.Answer, error) error { return nil }
 
-func (f *fake) StartInstance(_ context.Context, r leader.StartRequest) (leader.StartAnswer, error) {
+func (f *fake) StartInstance(_ context.Context, r api.StartRequest) (api.StartAnswer, error) {
 	return f.start(r)
 }
-func (f *fake) Execute(ctx context.Context, r leader.StartRequest) (leader.Instance, error) {
+func (f *fake) Execute(ctx context.Context, r api.StartRequest) (api.Instance, error) {
 	return f.execute(ctx, r)
 }
-func (f *fake) Terminate(_ context.Context, r leader.TerminateRequest) error { return f.terminate(r) }
-func (f *fake) Cancel(_ context.Context, r leader.CancelRequest) error       { return f.cancel(r) }
-func (f *fake) Raise(_ context.Context, r leader.RaiseRequest) error         { return f.raise(r) }
-func (f *fake) Status(_ context.Context, r leader.StatusRequest) (leader.Instance, error) {
+func (f *fake) Terminate(_ context.Context, r api.TerminateRequest) error { return f.terminate(r) }
+func (f *fake) Cancel(_ context.Context, r api.CancelRequest) error       { return f.cancel(r) }
+func (f *fake) Raise(_ context.Context, r api.RaiseRequest) error         { return f.raise(r) }
+func (f *fake) Status(_ context.Context, r api.StatusRequest) (api.Instance, error) {
 	return f.status(r)
 }
-func (f *fake) Wait(ctx context.Context, r leader.WaitRequest) (leader.Instance, error) {
+func (f *fake) Wait(ctx context.Context, r api.WaitRequest) (api.Instance, error) {
 	return f.wait(ctx, r)
 }
-func (f *fake) History(_ context.Context, r leader.HistoryRequest) (leader.HistoryPage, error) {
+func (f *fake) History(_ context.Context, r api.HistoryRequest) (api.HistoryPage, error) {
 	return f.history(r)
 }
 func (f *fake) Describe(context.Context) (api.Cluster, error) { return f.describe() }
@@ -138,12 +137,12 @@ func TestStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		req  *durabletask.CreateInstanceRequest
 		md   []string
-		want leader.StartRequest // Execution is checked apart
+		want api.StartRequest // Execution is checked apart
 	}{
 		"as a JavaScript client sends it": {
 			req: &durabletask.CreateInstanceRequest{InstanceId: "i", Name: "o", Input: wrapperspb.Bytes(nil), ScheduledStartTimestamp: timestamppb.New(time.Unix(0, 0))},
-			want: leader.StartRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: "i"}, Name: "o", Input: history.Payload{}, Reuse: leader.ReusePolicy{}},
+			want: api.StartRequest{
+				Instance: api.InstanceRef{Hub: "default", ID: "i"}, Name: "o", Input: history.Payload{}, Reuse: api.ReusePolicy{}},
 		},
 		"with everything": {
 			req: &durabletask.CreateInstanceRequest{
@@ -152,18 +151,18 @@ func TestStart(t *testing.T) {
 				OrchestrationIdReusePolicy: &durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: []durabletask.OrchestrationStatus{replace}},
 			},
 			md: []string{"taskhub", "h", "reprise-request-id", "r", "reprise-request-time", "1000000000"},
-			want: leader.StartRequest{
-				Instance: leader.InstanceRef{Hub: "h", ID: "i"}, Name: "o", Version: "2", Input: history.Payload("1"), ScheduledStart: later,
-				Tags: map[string]string{"a": "b"}, Trace: history.Trace{Parent: "00", State: "a=1"}, Timeout: time.Hour, Reuse: leader.ReusePolicy{history.Failed: leader.Replace},
-				Identity: leader.RequestIdentity{ID: "r", Sent: time.Unix(1, 0).UTC()},
+			want: api.StartRequest{
+				Instance: api.InstanceRef{Hub: "h", ID: "i"}, Name: "o", Version: "2", Input: history.Payload("1"), ScheduledStart: later,
+				Tags: map[string]string{"a": "b"}, Trace: history.Trace{Parent: "00", State: "a=1"}, Timeout: time.Hour, Reuse: api.ReusePolicy{history.Failed: api.ReuseReplace},
+				Identity: api.RequestIdentity{ID: "r", Sent: time.Unix(1, 0).UTC()},
 			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var got leader.StartRequest
-			c1 := hub(t, &fake{start: func(r leader.StartRequest) (leader.StartAnswer, error) {
+			var got api.StartRequest
+			c1 := hub(t, &fake{start: func(r api.StartRequest) (api.StartAnswer, error) {
 				got = r
-				return leader.StartAnswer{Execution: r.Execution, Started: true}, nil
+				return api.StartAnswer{Execution: r.Execution, Started: true}, nil
 			}})
 			answer, err := c1.StartInstance(metadata.AppendToOutgoingContext(t.Context(), c.md...), c.req)
 			if err != nil {
@@ -181,10 +180,10 @@ func TestStart(t *testing.T) {
 }
 
 func TestStartWithoutID(t *testing.T) {
-	var got leader.StartRequest
-	answer, err := hub(t, &fake{start: func(r leader.StartRequest) (leader.StartAnswer, error) {
+	var got api.StartRequest
+	answer, err := hub(t, &fake{start: func(r api.StartRequest) (api.StartAnswer, error) {
 		got = r
-		return leader.StartAnswer{}, nil
+		return api.StartAnswer{}, nil
 	}}).StartInstance(t.Context(), &durabletask.CreateInstanceRequest{Name: "o"})
 	if err != nil {
 		t.Fatal(err)
@@ -232,23 +231,23 @@ func TestReusePolicies(t *testing.T) {
 	const terminate = durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE
 	for name, c := range map[string]struct {
 		policy *durabletask.OrchestrationIdReusePolicy
-		want   leader.ReusePolicy
+		want   api.ReusePolicy
 	}{
-		"none":         {nil, leader.ReusePolicy{}},
-		"refuse any":   {&durabletask.OrchestrationIdReusePolicy{}, leader.ReusePolicy{}},
-		"replace":      {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Failed)}, leader.ReusePolicy{history.Failed: leader.Replace}},
-		"replace live": {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Running, history.Terminated)}, leader.ReusePolicy{history.Running: leader.Replace, history.Terminated: leader.Replace}},
-		"old: ignore":  {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Running), Action: ignore}, leader.ReusePolicy{history.Running: leader.KeepExisting}},
+		"none":         {nil, api.ReusePolicy{}},
+		"refuse any":   {&durabletask.OrchestrationIdReusePolicy{}, api.ReusePolicy{}},
+		"replace":      {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Failed)}, api.ReusePolicy{history.Failed: api.ReuseReplace}},
+		"replace live": {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Running, history.Terminated)}, api.ReusePolicy{history.Running: api.ReuseReplace, history.Terminated: api.ReuseReplace}},
+		"old: ignore":  {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Running), Action: ignore}, api.ReusePolicy{history.Running: api.ReuseKeep}},
 		"used": {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Failed), UsedStatus: statuses(history.Failed, history.Completed)},
-			leader.ReusePolicy{history.Failed: leader.Replace, history.Completed: leader.KeepExisting}},
-		"old: terminate": {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Running), Action: terminate}, leader.ReusePolicy{history.Running: leader.Replace}},
+			api.ReusePolicy{history.Failed: api.ReuseReplace, history.Completed: api.ReuseKeep}},
+		"old: terminate": {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Running), Action: terminate}, api.ReusePolicy{history.Running: api.ReuseReplace}},
 	} {
 		got, err := reusePolicy(c.policy)
 		if err != nil || !reflect.DeepEqual(got, c.want) || (got == nil) != (c.want == nil) {
 			t.Errorf("%s: %v, %v; want %v", name, got, err, c.want)
 		}
 	}
-	if _, err := reusePolicy(&durabletask.OrchestrationIdReusePolicy{Action: 9}); !errors.Is(err, leader.ErrInvalid) {
+	if _, err := reusePolicy(&durabletask.OrchestrationIdReusePolicy{Action: 9}); !errors.Is(err, api.ErrInvalid) {
 		t.Errorf("unknown action: %v", err)
 	}
 }
@@ -259,49 +258,49 @@ func TestErrorsBecomeCodes(t *testing.T) {
 		code   codes.Code
 		reason string
 	}{
-		{fmt.Errorf("x: %w", leader.ErrExists), codes.AlreadyExists, "exists"},
-		{leader.ErrEnded, codes.FailedPrecondition, "ended"},
-		{leader.ErrFull, codes.ResourceExhausted, "full"},
-		{leader.ErrNotFound, codes.NotFound, "not-found"},
-		{leader.ErrNotLeading, codes.Unavailable, "not-leading"},
-		{leader.ErrOverloaded, codes.ResourceExhausted, "overloaded"},
-		{leader.ErrRequestExpired, codes.FailedPrecondition, "request-expired"},
-		{fmt.Errorf("x: %w", &leader.ExpiredError{Clock: time.Unix(5, 6)}), codes.FailedPrecondition, "request-expired"},
-		{leader.ErrTooLarge, codes.InvalidArgument, "too-large"},
-		{leader.ErrInvalid, codes.InvalidArgument, "invalid"},
-		{fmt.Errorf("%w: %w", cluster.ErrUnavailable, leader.ErrNotFound), codes.Unavailable, "unavailable"},
+		{fmt.Errorf("x: %w", api.ErrExists), codes.AlreadyExists, "exists"},
+		{api.ErrEnded, codes.FailedPrecondition, "ended"},
+		{api.ErrFull, codes.ResourceExhausted, "full"},
+		{api.ErrNotFound, codes.NotFound, "not-found"},
+		{api.ErrNotLeading, codes.Unavailable, "not-leading"},
+		{api.ErrOverloaded, codes.ResourceExhausted, "overloaded"},
+		{api.ErrRequestExpired, codes.FailedPrecondition, "request-expired"},
+		{fmt.Errorf("x: %w", &api.ExpiredError{Clock: time.Unix(5, 6)}), codes.FailedPrecondition, "request-expired"},
+		{api.ErrTooLarge, codes.InvalidArgument, "too-large"},
+		{api.ErrInvalid, codes.InvalidArgument, "invalid"},
+		{fmt.Errorf("%w: %w", cluster.ErrUnavailable, api.ErrNotFound), codes.Unavailable, "unavailable"},
 		{context.DeadlineExceeded, codes.DeadlineExceeded, ""},
 		{errors.New("surprise"), codes.Internal, ""},
 	} {
 		var trailer metadata.MD
-		_, err := hub(t, &fake{terminate: func(leader.TerminateRequest) error { return c.err }}).
+		_, err := hub(t, &fake{terminate: func(api.TerminateRequest) error { return c.err }}).
 			TerminateInstance(t.Context(), &durabletask.TerminateRequest{InstanceId: "i"}, grpc.Trailer(&trailer))
 		reason := strings.Join(trailer.Get("reprise-error"), "")
 		if status.Code(err) != c.code || reason != c.reason {
 			t.Errorf("%v: %v (%q), want %v (%q)", c.err, err, reason, c.code, c.reason)
 		}
 		clock := ""
-		if errors.As(c.err, new(*leader.ExpiredError)) {
+		if errors.As(c.err, new(*api.ExpiredError)) {
 			clock = "5000000006"
 		}
 		if got := strings.Join(trailer.Get("reprise-partition-time"), ""); got != clock {
 			t.Errorf("%v: the partition's clock is %q, want %q", c.err, got, clock)
 		}
 	}
-	if text := leader.ErrExists.Error(); !strings.Contains(text, "orchestration instance already exists") {
+	if text := api.ErrExists.Error(); !strings.Contains(text, "orchestration instance already exists") {
 		t.Errorf("a Go client's test wants another text than %q", text)
 	}
 }
 
 func TestRaiseEvent(t *testing.T) {
-	var got leader.RaiseRequest
-	c := hub(t, &fake{raise: func(r leader.RaiseRequest) error { got = r; return nil }})
+	var got api.RaiseRequest
+	c := hub(t, &fake{raise: func(r api.RaiseRequest) error { got = r; return nil }})
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "taskhub", "shop", "reprise-request-id", "r1", "reprise-request-time", "5000000000")
 	_, err := c.RaiseEvent(ctx, &durabletask.RaiseEventRequest{InstanceId: "i", Name: "Approved", Input: wrapperspb.Bytes([]byte(`{"ok":true}`)), RefuseEnded: true,
 		ParentTraceContext: &durabletask.TraceContext{TraceParent: "00", TraceState: wrapperspb.String("a=1")}})
-	want := leader.RaiseRequest{
-		Instance: leader.InstanceRef{Hub: "shop", ID: "i"}, Name: "Approved", Data: history.Payload(`{"ok":true}`), RefuseEnded: true, Trace: history.Trace{Parent: "00", State: "a=1"},
-		Identity: leader.RequestIdentity{ID: "r1", Sent: time.Unix(5, 0).UTC()},
+	want := api.RaiseRequest{
+		Instance: api.InstanceRef{Hub: "shop", ID: "i"}, Name: "Approved", Data: history.Payload(`{"ok":true}`), RefuseEnded: true, Trace: history.Trace{Parent: "00", State: "a=1"},
+		Identity: api.RequestIdentity{ID: "r1", Sent: time.Unix(5, 0).UTC()},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
@@ -309,19 +308,19 @@ func TestRaiseEvent(t *testing.T) {
 }
 
 func TestCancelInstance(t *testing.T) {
-	var got leader.CancelRequest
+	var got api.CancelRequest
 	answer := error(nil)
-	_, conn := dial(t, &fake{cancel: func(r leader.CancelRequest) error { got = r; return answer }})
+	_, conn := dial(t, &fake{cancel: func(r api.CancelRequest) error { got = r; return answer }})
 	c := reprisev1.NewCancelServiceClient(conn)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "taskhub", "shop", "reprise-request-id", "r1", "reprise-request-time", "5000000000")
 	_, err := c.CancelInstance(ctx, &reprisev1.CancelInstanceRequest{InstanceId: "i", Reason: "enough"})
-	want := leader.CancelRequest{
-		Instance: leader.InstanceRef{Hub: "shop", ID: "i"}, Reason: "enough", Identity: leader.RequestIdentity{ID: "r1", Sent: time.Unix(5, 0).UTC()},
+	want := api.CancelRequest{
+		Instance: api.InstanceRef{Hub: "shop", ID: "i"}, Reason: "enough", Identity: api.RequestIdentity{ID: "r1", Sent: time.Unix(5, 0).UTC()},
 	}
 	if err != nil || got != want {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
 	}
-	answer = leader.ErrNotFound
+	answer = api.ErrNotFound
 	if _, err := c.CancelInstance(ctx, &reprisev1.CancelInstanceRequest{InstanceId: "i"}); status.Code(err) != codes.NotFound {
 		t.Error(err)
 	}
@@ -329,9 +328,9 @@ func TestCancelInstance(t *testing.T) {
 
 func TestUnknownInstanceDoesNotExist(t *testing.T) {
 	_, conn := dial(t, &fake{
-		status: func(leader.StatusRequest) (leader.Instance, error) { return leader.Instance{}, leader.ErrNotFound },
-		wait: func(context.Context, leader.WaitRequest) (leader.Instance, error) {
-			return leader.Instance{}, leader.ErrNotFound
+		status: func(api.StatusRequest) (api.Instance, error) { return api.Instance{}, api.ErrNotFound },
+		wait: func(context.Context, api.WaitRequest) (api.Instance, error) {
+			return api.Instance{}, api.ErrNotFound
 		},
 	})
 	c := durabletask.NewTaskHubSidecarServiceClient(conn)
@@ -345,8 +344,8 @@ func TestUnknownInstanceDoesNotExist(t *testing.T) {
 }
 
 func TestPayloadsOnlyWhereAskedFor(t *testing.T) {
-	c := hub(t, &fake{status: func(r leader.StatusRequest) (leader.Instance, error) {
-		return leader.Instance{Ref: r.Instance, Status: history.Failed, Input: history.Payload("1"), Output: history.Payload("2"), CustomStatus: history.Payload("3"), Failure: &history.Failure{Message: "m"}}, nil
+	c := hub(t, &fake{status: func(r api.StatusRequest) (api.Instance, error) {
+		return api.Instance{Ref: r.Instance, Status: history.Failed, Input: history.Payload("1"), Output: history.Payload("2"), CustomStatus: history.Payload("3"), Failure: &history.Failure{Message: "m"}}, nil
 	}})
 	for _, payloads := range []bool{false, true} {
 		got, err := c.GetInstance(t.Context(), &durabletask.GetInstanceRequest{InstanceId: "i", GetInputsAndOutputs: payloads})
@@ -367,11 +366,11 @@ func TestPayloadsOnlyWhereAskedFor(t *testing.T) {
 // wait begins and ends.
 func waiting() (f *fake, began, ended chan struct{}) {
 	began, ended = make(chan struct{}, 1), make(chan struct{}, 1)
-	return &fake{wait: func(ctx context.Context, _ leader.WaitRequest) (leader.Instance, error) {
+	return &fake{wait: func(ctx context.Context, _ api.WaitRequest) (api.Instance, error) {
 		began <- struct{}{}
 		<-ctx.Done()
 		ended <- struct{}{}
-		return leader.Instance{}, ctx.Err()
+		return api.Instance{}, ctx.Err()
 	}}, began, ended
 }
 
@@ -403,10 +402,10 @@ func TestStopEndsWaits(t *testing.T) {
 // sends the same request to another node.
 func TestStopEndsExecutions(t *testing.T) {
 	began := make(chan struct{})
-	f := &fake{execute: func(ctx context.Context, _ leader.StartRequest) (leader.Instance, error) {
+	f := &fake{execute: func(ctx context.Context, _ api.StartRequest) (api.Instance, error) {
 		close(began)
 		<-ctx.Done()
-		return leader.Instance{}, ctx.Err()
+		return api.Instance{}, ctx.Err()
 	}}
 	s, conn := dial(t, f)
 	stopped := make(chan struct{})
@@ -421,14 +420,14 @@ func TestStopEndsExecutions(t *testing.T) {
 
 func TestHistoryStream(t *testing.T) {
 	const pages, perPage = 3, 400
-	f := &fake{history: func(r leader.HistoryRequest) (leader.HistoryPage, error) {
+	f := &fake{history: func(r api.HistoryRequest) (api.HistoryPage, error) {
 		if r.Instance.ID != "i" {
-			return leader.HistoryPage{}, leader.ErrNotFound
+			return api.HistoryPage{}, api.ErrNotFound
 		}
 		if r.FromEpisode > 0 && r.Execution != "e" {
-			return leader.HistoryPage{}, errors.New("the execution changed on the way")
+			return api.HistoryPage{}, errors.New("the execution changed on the way")
 		}
-		page := leader.HistoryPage{Execution: "e", NextEpisode: r.FromEpisode + 1}
+		page := api.HistoryPage{Execution: "e", NextEpisode: r.FromEpisode + 1}
 		if page.NextEpisode == pages {
 			page.NextEpisode = 0
 		}
@@ -510,12 +509,12 @@ func TestConnectionsAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		l := &accepted{Listener: bufconn.Listen(1 << 20)}
-		_, conn := dialAt(t, &fake{wait: func(ctx context.Context, _ leader.WaitRequest) (leader.Instance, error) {
+		_, conn := dialAt(t, &fake{wait: func(ctx context.Context, _ api.WaitRequest) (api.Instance, error) {
 			select {
 			case <-release:
-				return leader.Instance{Status: history.Completed}, nil
+				return api.Instance{Status: history.Completed}, nil
 			case <-ctx.Done():
-				return leader.Instance{}, ctx.Err()
+				return api.Instance{}, ctx.Err()
 			}
 		}}, Config{Logger: slog.New(slog.DiscardHandler)}, l.Listener, l)
 		hub, waited := durabletask.NewTaskHubSidecarServiceClient(conn), make(chan error)

@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // newsFake has one piece of news.
@@ -64,8 +64,8 @@ func TestDispensableReadsAreBounded(t *testing.T) {
 		t.Errorf("%d reads ran at a time, then: %v", running, err)
 	}
 	// There is room again. If a leader refuses the read, the client must not repeat it either.
-	_, err := s.do(ctx, method, func(context.Context) (any, error) { return nil, leader.ErrOverloaded })
-	if trailer, _ := toStatus(ctx, nil, method, err); !errors.Is(err, leader.ErrOverloaded) || resultOf(trailer, err) != "shed" {
+	_, err := s.do(ctx, method, func(context.Context) (any, error) { return nil, api.ErrOverloaded })
+	if trailer, _ := toStatus(ctx, nil, method, err); !errors.Is(err, api.ErrOverloaded) || resultOf(trailer, err) != "shed" {
 		t.Errorf("%v, with the trailer %v", err, trailer)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // tenMegabits is a speed in bytes a second, at which eightMegabytes take longer than the time of an attempt.
@@ -25,7 +25,7 @@ func TestLargeValuesPassSlowLink(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *network) {
 				m, large := newMember("ours", firstAddr), eightMegabytes()
-				m.status = func(leader.StatusRequest) (leader.Instance, error) { return leader.Instance{Input: large}, nil }
+				m.status = func(api.StatusRequest) (api.Instance, error) { return api.Instance{Input: large}, nil }
 				h := n.serve(firstAddr, m)
 				h.bytesPerSecond = tenMegabits
 				c := n.client(firstAddr)
@@ -66,7 +66,7 @@ func TestSlowLinkIsNoExcuse(t *testing.T) {
 	})
 	inNetwork(t, func(t *testing.T, n *network) {
 		m := newMember("ours", firstAddr)
-		m.raise = func(r leader.RaiseRequest) error {
+		m.raise = func(r api.RaiseRequest) error {
 			if r.Name == "stuck" {
 				<-t.Context().Done()
 			}

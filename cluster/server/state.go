@@ -4,11 +4,11 @@ import (
 	"context"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // lacksCanceled reports whether the SDK of the caller throws when it reads the status Canceled, as those of Python and
@@ -26,7 +26,7 @@ func showStatus(ctx context.Context, s *durabletask.OrchestrationStatus) {
 }
 
 // stateForSDK is [stateToWire] for the Durable Task protocol.
-func stateForSDK(ctx context.Context, in leader.Instance, payloads bool) *durabletask.OrchestrationState {
+func stateForSDK(ctx context.Context, in api.Instance, payloads bool) *durabletask.OrchestrationState {
 	m := stateToWire(in, payloads)
 	showStatus(ctx, &m.OrchestrationStatus)
 	return m
@@ -34,7 +34,7 @@ func stateForSDK(ctx context.Context, in leader.Instance, payloads bool) *durabl
 
 // stateToWire returns the wire form of an instance. Payloads says whether that includes input,
 // output, custom status and failure.
-func stateToWire(in leader.Instance, payloads bool) *durabletask.OrchestrationState {
+func stateToWire(in api.Instance, payloads bool) *durabletask.OrchestrationState {
 	m := &durabletask.OrchestrationState{
 		InstanceId:              string(in.Ref.ID),
 		Name:                    in.Name,
@@ -63,7 +63,7 @@ func stateToWire(in leader.Instance, payloads bool) *durabletask.OrchestrationSt
 }
 
 // detailToWire returns the wire form of an instance with what it waits for.
-func detailToWire(in leader.Instance, payloads bool) *reprisev1.GetInstanceDetailResponse {
+func detailToWire(in api.Instance, payloads bool) *reprisev1.GetInstanceDetailResponse {
 	m := &reprisev1.GetInstanceDetailResponse{
 		Exists: true, State: stateToWire(in, payloads), HistoryEvents: in.HistoryEvents,
 		Release: in.Release, OtherReleases: in.OtherReleases, KeptForCheck: in.KeptForCheck,

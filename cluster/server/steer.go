@@ -6,10 +6,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // SuspendInstance keeps the code of an instance from running.
@@ -18,7 +18,7 @@ func (s *taskHubService) SuspendInstance(ctx context.Context, m *durabletask.Sus
 	if err != nil {
 		return nil, err
 	}
-	req := leader.SuspendRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Recurse: true, Identity: who}
+	req := api.SuspendRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Recurse: true, Identity: who}
 	if err := s.backend.Suspend(ctx, req); err != nil {
 		return nil, fmt.Errorf("suspend %q: %w", ref.ID, err)
 	}
@@ -31,7 +31,7 @@ func (s *taskHubService) ResumeInstance(ctx context.Context, m *durabletask.Resu
 	if err != nil {
 		return nil, err
 	}
-	if err := s.backend.Resume(ctx, leader.ResumeRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Identity: who}); err != nil {
+	if err := s.backend.Resume(ctx, api.ResumeRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Identity: who}); err != nil {
 		return nil, fmt.Errorf("resume %q: %w", ref.ID, err)
 	}
 	return &emptypb.Empty{}, nil

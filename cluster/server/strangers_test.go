@@ -27,9 +27,9 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // counted counts what a client sends.
@@ -57,7 +57,7 @@ func TestRequestsOfStrangersAreNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	memory := bufconn.Listen(1 << 20)
-	started := func(leader.StartRequest) (leader.StartAnswer, error) { return leader.StartAnswer{}, nil }
+	started := func(api.StartRequest) (api.StartAnswer, error) { return api.StartAnswer{}, nil }
 	dialAt(t, &fake{start: started}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)}, memory, memory)
 	var sent atomic.Int64
 	conn, err := grpc.NewClient("passthrough:///memory", grpc.WithTransportCredentials(insecure.NewCredentials()),

@@ -6,10 +6,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Limits for a chunk of a history.
@@ -26,7 +26,7 @@ func streamHistory(b Backend, m *durabletask.StreamInstanceHistoryRequest, out g
 	if err != nil {
 		return err
 	}
-	req := leader.HistoryRequest{Instance: ref, Run: run(ctx), Execution: history.ExecutionID(m.GetExecutionId().GetValue()), Earlier: true}
+	req := api.HistoryRequest{Instance: ref, Run: run(ctx), Execution: history.ExecutionID(m.GetExecutionId().GetValue()), Earlier: true}
 	req.Outline = omitsPayloads(ctx) // the store has a repeated input once, and a read would make a copy for each event
 	chunk, size := &durabletask.HistoryChunk{}, 0
 	convert := (&wire.SDKHistory{Instance: ref.ID}).Next

@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -35,7 +35,7 @@ func (s *streamService) ListStreams(ctx context.Context, m *reprisev1.ListStream
 	if err != nil {
 		return nil, err
 	}
-	all, err := s.backend.Streams(ctx, leader.StreamsRequest{Instance: ref, Run: run(ctx)})
+	all, err := s.backend.Streams(ctx, api.StreamsRequest{Instance: ref, Run: run(ctx)})
 	if err != nil {
 		return nil, fmt.Errorf("list the streams of %q: %w", ref.ID, err)
 	}
@@ -54,11 +54,11 @@ func (s *streamService) ReadStream(m *reprisev1.ReadStreamRequest, out grpc.Serv
 		return err
 	}
 	if err := history.ValidateStreamName(m.GetStream()); err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	// The first request does not wait: the reader must learn the run, and a proxy that the node is alive.
-	req := leader.StreamRequest{
-		Instance: ref, Run: cmp.Or(run(ctx), leader.Run(m.GetExecutionId())),
+	req := api.StreamRequest{
+		Instance: ref, Run: cmp.Or(run(ctx), api.Run(m.GetExecutionId())),
 		Stream: m.GetStream(), After: history.StreamCursor(m.GetAfter()), FinalOnly: m.GetFinalOnly(),
 	}
 	for p, first := (portion{}), true; ; first = false {
@@ -87,7 +87,7 @@ type portion struct{ bytes, items int }
 
 // take returns a message with the items of a page that fit into the portion, and whether those are all.
 // The page begins behind the cursor after.
-func (p *portion) take(after history.StreamCursor, page leader.StreamPage) (m *reprisev1.ReadStreamResponse, whole bool) {
+func (p *portion) take(after history.StreamCursor, page api.StreamPage) (m *reprisev1.ReadStreamResponse, whole bool) {
 	m = &reprisev1.ReadStreamResponse{Next: string(after)}
 	p.bytes += framingBytes + len(page.Next)
 	for _, it := range page.Items {

@@ -17,11 +17,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // tape is a node with one instance, whose stream gets an item after each pause. A cursor is a count of items.
@@ -46,18 +46,18 @@ func newTape(items, itemBytes int, pause time.Duration) *tape {
 
 func (b *tape) MemoryBudget() memory.Budget { return b.budget }
 
-func (b *tape) Streams(context.Context, leader.StreamsRequest) ([]history.StreamInfo, error) {
+func (b *tape) Streams(context.Context, api.StreamsRequest) ([]history.StreamInfo, error) {
 	return nil, nil
 }
 
-func (b *tape) ReadStream(ctx context.Context, r leader.StreamRequest) (leader.StreamPage, error) {
+func (b *tape) ReadStream(ctx context.Context, r api.StreamRequest) (api.StreamPage, error) {
 	b.pages.Add(1)
-	page := leader.StreamPage{Next: r.After, Run: "first"}
+	page := api.StreamPage{Next: r.After, Run: "first"}
 	if b.replaced.Load() {
 		page.Run = "second"
 	}
 	if r.Run != "" && r.Run != page.Run {
-		return leader.StreamPage{}, leader.ErrReplaced
+		return api.StreamPage{}, api.ErrReplaced
 	}
 	at, _ := strconv.Atoi(string(r.After)) // the empty cursor is 0
 	due := func() time.Duration { return time.Until(b.began.Add(time.Duration(at+1) * b.pause)) }
@@ -65,7 +65,7 @@ func (b *tape) ReadStream(ctx context.Context, r leader.StreamRequest) (leader.S
 		select {
 		case <-time.After(due()):
 		case <-ctx.Done():
-			return leader.StreamPage{}, ctx.Err()
+			return api.StreamPage{}, ctx.Err()
 		}
 	}
 	for ; at < b.items && due() <= 0 && len(page.Items) < 50; at++ {

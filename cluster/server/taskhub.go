@@ -12,11 +12,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // taskHubService is the service of the Durable Task protocol.
@@ -45,7 +45,7 @@ func (s *taskHubService) StartInstance(ctx context.Context, m *durabletask.Creat
 }
 
 // startRequest returns the request for a wire message.
-func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (req leader.StartRequest, err error) {
+func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (req api.StartRequest, err error) {
 	id := m.GetInstanceId()
 	if id == "" {
 		id = newID()
@@ -55,10 +55,10 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 		return req, err
 	}
 	if m.GetName() == "" {
-		return req, fmt.Errorf("%w: start %q: the name of the orchestration is empty", leader.ErrInvalid, id)
+		return req, fmt.Errorf("%w: start %q: the name of the orchestration is empty", api.ErrInvalid, id)
 	}
 	if err := decision.CheckInstanceTags(m.GetTags()); err != nil {
-		return req, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return req, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	reuse, err := reusePolicy(m.GetOrchestrationIdReusePolicy())
 	if err != nil {
@@ -70,7 +70,7 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 		}
 	}
 	if m.GetInstanceId() == "" && keepsExisting(reuse) {
-		return req, fmt.Errorf("%w: start %q: the ID is empty, so the start cannot use an existing instance", leader.ErrInvalid, m.GetName())
+		return req, fmt.Errorf("%w: start %q: the ID is empty, so the start cannot use an existing instance", api.ErrInvalid, m.GetName())
 	}
 	who, err := identity(ctx)
 	if err == nil && m.GetMessageId() != "" {
@@ -80,7 +80,7 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 	if err != nil {
 		return req, err
 	}
-	req = leader.StartRequest{
+	req = api.StartRequest{
 		Instance:  ref,
 		Execution: history.ExecutionID(newID()),
 		Name:      m.GetName(),
@@ -114,7 +114,7 @@ func (s *taskHubService) GetInstance(ctx context.Context, m *durabletask.GetInst
 	if err != nil {
 		return nil, err
 	}
-	in, err := s.backend.Status(ctx, leader.StatusRequest{Instance: ref, Run: run(ctx), Payloads: m.GetGetInputsAndOutputs()})
+	in, err := s.backend.Status(ctx, api.StatusRequest{Instance: ref, Run: run(ctx), Payloads: m.GetGetInputsAndOutputs()})
 	return instanceResponse(ctx, in, m.GetGetInputsAndOutputs(), err)
 }
 
@@ -134,8 +134,8 @@ func (s *taskHubService) wait(ctx context.Context, m *durabletask.GetInstanceReq
 	if err != nil {
 		return nil, err
 	}
-	req := leader.WaitRequest{Instance: ref, Run: run(ctx), Ended: ended, Payloads: m.GetGetInputsAndOutputs()}
-	var in leader.Instance
+	req := api.WaitRequest{Instance: ref, Run: run(ctx), Ended: ended, Payloads: m.GetGetInputsAndOutputs()}
+	var in api.Instance
 	if isOwnClient(ctx) {
 		in, err = s.backend.Wait(ctx, req)
 	} else {
@@ -145,9 +145,9 @@ func (s *taskHubService) wait(ctx context.Context, m *durabletask.GetInstanceReq
 	return instanceResponse(ctx, in, req.Payloads, err)
 }
 
-func instanceResponse(ctx context.Context, in leader.Instance, payloads bool, err error) (*durabletask.GetInstanceResponse, error) {
+func instanceResponse(ctx context.Context, in api.Instance, payloads bool, err error) (*durabletask.GetInstanceResponse, error) {
 	switch {
-	case errors.Is(err, leader.ErrNotFound):
+	case errors.Is(err, api.ErrNotFound):
 		return &durabletask.GetInstanceResponse{}, nil
 	case err != nil:
 		return nil, err
@@ -161,7 +161,7 @@ func (s *taskHubService) TerminateInstance(ctx context.Context, m *durabletask.T
 	if err != nil {
 		return nil, err
 	}
-	req := leader.TerminateRequest{Instance: ref, Run: run(ctx), Reason: wire.Payload(m.GetOutput()), Recurse: m.GetRecursive(), Identity: who}
+	req := api.TerminateRequest{Instance: ref, Run: run(ctx), Reason: wire.Payload(m.GetOutput()), Recurse: m.GetRecursive(), Identity: who}
 	if err := s.backend.Terminate(ctx, req); err != nil {
 		return nil, fmt.Errorf("terminate %q: %w", ref.ID, err)
 	}
@@ -175,7 +175,7 @@ func (s *taskHubService) RaiseEvent(ctx context.Context, m *durabletask.RaiseEve
 	if err != nil {
 		return nil, err
 	}
-	req := leader.RaiseRequest{Instance: ref, Run: run(ctx), Name: m.GetName(), Data: wire.Payload(m.GetInput()), Tags: m.GetTags(), Trace: traceOf(ctx, m.GetParentTraceContext()), Identity: who, RefuseEnded: m.GetRefuseEnded()}
+	req := api.RaiseRequest{Instance: ref, Run: run(ctx), Name: m.GetName(), Data: wire.Payload(m.GetInput()), Tags: m.GetTags(), Trace: traceOf(ctx, m.GetParentTraceContext()), Identity: who, RefuseEnded: m.GetRefuseEnded()}
 	if err := s.backend.Raise(ctx, req); err != nil {
 		return nil, fmt.Errorf("raise event %q for %q: %w", req.Name, ref.ID, err)
 	}

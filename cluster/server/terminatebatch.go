@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // terminatedAtOnce is how many instances of a batch are terminated at a time.
@@ -25,7 +25,7 @@ func (s *taskHubService) SkipGracefulOrchestrationTerminations(ctx context.Conte
 	}
 	ids := m.GetInstanceBatch().GetInstanceIds()
 	if len(ids) > maxBatch {
-		return nil, fmt.Errorf("%w: terminate %d instances: at most %d are allowed in one request", leader.ErrInvalid, len(ids), maxBatch)
+		return nil, fmt.Errorf("%w: terminate %d instances: at most %d are allowed in one request", api.ErrInvalid, len(ids), maxBatch)
 	}
 	reason, err := reasonAsOutput(m.GetReason().GetValue())
 	if err != nil {
@@ -40,13 +40,13 @@ func (s *taskHubService) SkipGracefulOrchestrationTerminations(ctx context.Conte
 			continue
 		}
 		seen[id] = true
-		ref := leader.InstanceRef{Hub: hub, ID: history.InstanceID(id)}
+		ref := api.InstanceRef{Hub: hub, ID: history.InstanceID(id)}
 		if left[i] = history.ValidateOrchestrationID(ref.ID) != nil; left[i] {
 			continue
 		}
 		all.Go(func() error {
-			err := s.backend.Terminate(ctx, leader.TerminateRequest{Instance: ref, Reason: reason, Strict: true})
-			left[i] = errors.Is(err, leader.ErrNotFound) || errors.Is(err, leader.ErrEnded) || errors.Is(err, leader.ErrNotEnded)
+			err := s.backend.Terminate(ctx, api.TerminateRequest{Instance: ref, Reason: reason, Strict: true})
+			left[i] = errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrEnded) || errors.Is(err, api.ErrNotEnded)
 			if err != nil && !left[i] {
 				return fmt.Errorf("terminate %q: %w", id, err)
 			}
@@ -68,7 +68,7 @@ func (s *taskHubService) SkipGracefulOrchestrationTerminations(ctx context.Conte
 // reasonAsOutput returns a reason as JSON, because clients parse outputs.
 func reasonAsOutput(reason string) (history.Payload, error) {
 	if err := history.ValidateReason(reason); err != nil {
-		return nil, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	switch {
 	case reason == "":

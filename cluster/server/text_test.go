@@ -15,18 +15,18 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // An older release has stored texts that are not UTF-8.
 func TestAnswerWithInvalidText(t *testing.T) {
 	const cut = "M\xc3"
 	tags := map[string]string{cut: cut}
-	_, conn := dial(t, &fake{status: func(r leader.StatusRequest) (leader.Instance, error) {
-		return leader.Instance{Ref: r.Instance, Name: string(r.Instance.Hub), Status: history.Running, Tags: tags, Input: []byte(cut)}, nil
+	_, conn := dial(t, &fake{status: func(r api.StatusRequest) (api.Instance, error) {
+		return api.Instance{Ref: r.Instance, Name: string(r.Instance.Hub), Status: history.Running, Tags: tags, Input: []byte(cut)}, nil
 	}})
 	const method = durabletask.TaskHubSidecarService_GetInstance_FullMethodName
 	hub := []string{"taskhub", "?m%C3%BCnchen"}

@@ -10,11 +10,11 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestTraceFromMetadata(t *testing.T) {
@@ -23,12 +23,12 @@ func TestTraceFromMetadata(t *testing.T) {
 	pairs := []string{"tracestate", "a=1, b=2", "traceparent", inMetadata.Parent, "tracestate", "c=3"}
 	traces := make(chan history.Trace, 3)
 	c := hub(t, &fake{
-		start: func(r leader.StartRequest) (leader.StartAnswer, error) {
+		start: func(r api.StartRequest) (api.StartAnswer, error) {
 			traces <- r.Trace
-			return leader.StartAnswer{}, nil
+			return api.StartAnswer{}, nil
 		},
-		raise:      func(r leader.RaiseRequest) error { traces <- r.Trace; return nil },
-		entityFake: entityFake{signal: func(r leader.SignalRequest) error { traces <- r.Trace; return nil }},
+		raise:      func(r api.RaiseRequest) error { traces <- r.Trace; return nil },
+		entityFake: entityFake{signal: func(r api.SignalRequest) error { traces <- r.Trace; return nil }},
 	})
 	ctx := metadata.AppendToOutgoingContext(t.Context(), pairs...)
 	for given, want := range map[history.Trace]history.Trace{{}: inMetadata, inRequest: inRequest} {

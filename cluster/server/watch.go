@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // MaxWatches is the limit for watchers of one node. The node refuses further ones, and they try
@@ -27,13 +27,13 @@ func (s *orchestrationService) WatchInstance(m *reprisev1.WatchInstanceRequest, 
 	if err != nil {
 		return err
 	}
-	req := leader.WatchRequest{Instance: ref, Run: run(ctx)}
+	req := api.WatchRequest{Instance: ref, Run: run(ctx)}
 	if req.Seen, err = parseSeen(m.GetSeen()); err != nil {
 		return fmt.Errorf("watch %q: %w", ref.ID, err)
 	}
 	defer s.watches.Add(-1)
 	if s.watches.Add(1) > MaxWatches {
-		return fmt.Errorf("watch %q: %w: this node has %d watchers", ref.ID, leader.ErrOverloaded, MaxWatches)
+		return fmt.Errorf("watch %q: %w: this node has %d watchers", ref.ID, api.ErrOverloaded, MaxWatches)
 	}
 	pause := time.NewTimer(watchPause)
 	defer pause.Stop()
@@ -62,21 +62,21 @@ func (s *orchestrationService) WatchInstance(m *reprisev1.WatchInstanceRequest, 
 	}
 }
 
-// seenBytes is the length of an encoded leader.Seen: 8 bytes of epoch and 8 of sum.
+// seenBytes is the length of an encoded api.Seen: 8 bytes of epoch and 8 of sum.
 const seenBytes = 16
 
-func formatSeen(s leader.Seen) []byte {
+func formatSeen(s api.Seen) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, seenBytes), s.Epoch), s.Sum)
 }
 
-func parseSeen(b []byte) (leader.Seen, error) {
+func parseSeen(b []byte) (api.Seen, error) {
 	switch len(b) {
 	case 0:
-		return leader.Seen{}, nil
+		return api.Seen{}, nil
 	case seenBytes:
-		return leader.Seen{Epoch: binary.BigEndian.Uint64(b), Sum: binary.BigEndian.Uint64(b[8:])}, nil
+		return api.Seen{Epoch: binary.BigEndian.Uint64(b), Sum: binary.BigEndian.Uint64(b[8:])}, nil
 	}
-	return leader.Seen{}, fmt.Errorf("%w: the field seen has %d bytes; send the value of an earlier message, or nothing", leader.ErrInvalid, len(b))
+	return api.Seen{}, fmt.Errorf("%w: the field seen has %d bytes; send the value of an earlier message, or nothing", api.ErrInvalid, len(b))
 }
 
 // streamWith is a stream with another context and another way to read.

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // watching opens a stream of changes.
@@ -33,16 +33,16 @@ func watching(t *testing.T, conn *grpc.ClientConn, m *reprisev1.WatchInstanceReq
 
 // Each request has what the client saw before. The stream ends with the instance.
 func TestWatch(t *testing.T) {
-	var asks []leader.Seen
-	_, conn := dial(t, &fake{others: others{&asked{watch: func(_ context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
+	var asks []api.Seen
+	_, conn := dial(t, &fake{others: others{&asked{watch: func(_ context.Context, r api.WatchRequest) (api.WatchAnswer, error) {
 		asks = append(asks, r.Seen)
-		if want := (leader.InstanceRef{Hub: "h", ID: "i"}); r.Instance != want {
+		if want := (api.InstanceRef{Hub: "h", ID: "i"}); r.Instance != want {
 			t.Errorf("asked for %v", r.Instance)
 		}
-		a := leader.WatchAnswer{Instance: leader.Instance{
+		a := api.WatchAnswer{Instance: api.Instance{
 			Ref: r.Instance, Status: history.Running, CustomStatus: history.Payload("7"), Tags: map[string]string{"a": "b"}, Waiting: []string{"this"},
 			Deadline: time.Unix(5, 0), CancelRequested: time.Unix(6, 0), CancelReason: "enough",
-		}, Seen: leader.Seen{Epoch: 1 << 63, Sum: r.Seen.Sum + 1}}
+		}, Seen: api.Seen{Epoch: 1 << 63, Sum: r.Seen.Sum + 1}}
 		if a.Seen.Sum == 3 {
 			a.Instance.Status, a.Instance.Output = history.Completed, history.Payload("8")
 		}
@@ -60,7 +60,7 @@ func TestWatch(t *testing.T) {
 		}
 		got = append(got, m)
 	}
-	if len(got) != 3 || len(asks) != 3 || asks[0] != (leader.Seen{}) || asks[1] != (leader.Seen{Epoch: 1 << 63, Sum: 1}) || asks[2] != (leader.Seen{Epoch: 1 << 63, Sum: 2}) {
+	if len(got) != 3 || len(asks) != 3 || asks[0] != (api.Seen{}) || asks[1] != (api.Seen{Epoch: 1 << 63, Sum: 1}) || asks[2] != (api.Seen{Epoch: 1 << 63, Sum: 2}) {
 		t.Fatalf("%d messages, asked with %v", len(got), asks)
 	}
 	in := got[0].GetInstance()
@@ -86,13 +86,13 @@ func TestWatch(t *testing.T) {
 // reader causes no queue, and gets the newest state.
 func TestWatchOfASlowReader(t *testing.T) {
 	state, asks := uint64(0), 0
-	s := &orchestrationService{server: &Server{}, backend: &asked{watch: func(_ context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
+	s := &orchestrationService{server: &Server{}, backend: &asked{watch: func(_ context.Context, r api.WatchRequest) (api.WatchAnswer, error) {
 		asks++
-		in := leader.Instance{Ref: r.Instance, Status: history.Running, HistoryEvents: int64(state)}
+		in := api.Instance{Ref: r.Instance, Status: history.Running, HistoryEvents: int64(state)}
 		if state == 30 {
 			in.Status = history.Completed
 		}
-		return leader.WatchAnswer{Instance: in, Seen: leader.Seen{Sum: state}}, nil
+		return api.WatchAnswer{Instance: in, Seen: api.Seen{Sum: state}}, nil
 	}}}
 	var told []int64
 	out := &fakeStream{ctx: metadata.NewIncomingContext(t.Context(), nil), send: func(m *reprisev1.WatchInstanceResponse) error {
@@ -112,15 +112,15 @@ func TestWatchersAreBounded(t *testing.T) {
 	s := &orchestrationService{server: &Server{}, backend: &asked{}}
 	s.watches.Store(MaxWatches)
 	out := &fakeStream{ctx: metadata.NewIncomingContext(t.Context(), nil)}
-	if err := s.WatchInstance(&reprisev1.WatchInstanceRequest{InstanceId: "i"}, out); !errors.Is(err, leader.ErrOverloaded) || s.watches.Load() != MaxWatches {
+	if err := s.WatchInstance(&reprisev1.WatchInstanceRequest{InstanceId: "i"}, out); !errors.Is(err, api.ErrOverloaded) || s.watches.Load() != MaxWatches {
 		t.Errorf("one too many: %v, %d watchers", err, s.watches.Load())
 	}
 
 	began := make(chan struct{})
-	server, conn := dial(t, &fake{others: others{&asked{watch: func(ctx context.Context, _ leader.WatchRequest) (leader.WatchAnswer, error) {
+	server, conn := dial(t, &fake{others: others{&asked{watch: func(ctx context.Context, _ api.WatchRequest) (api.WatchAnswer, error) {
 		close(began)
 		<-ctx.Done()
-		return leader.WatchAnswer{}, ctx.Err()
+		return api.WatchAnswer{}, ctx.Err()
 	}}}})
 	stream := watching(t, conn, &reprisev1.WatchInstanceRequest{InstanceId: "i"})
 	stopped := make(chan struct{})

@@ -11,13 +11,13 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/wiretext"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // GetWorkItems connects a worker.
@@ -32,7 +32,7 @@ func (s *taskHubService) GetWorkItems(m *durabletask.GetWorkItemsRequest, out gr
 	if text := first(ctx, "reprise-max-item-bytes"); text != "" {
 		size, err := parse.Size(text)
 		if err != nil || size == 0 {
-			return fmt.Errorf("%w: reprise-max-item-bytes %q is not a number of bytes, such as 4194304 or 4MiB", leader.ErrInvalid, text)
+			return fmt.Errorf("%w: reprise-max-item-bytes %q is not a number of bytes, such as 4194304 or 4MiB", api.ErrInvalid, text)
 		}
 		hello.MaxItemBytes = int(min(size, math.MaxInt))
 	}

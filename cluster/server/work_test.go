@@ -28,12 +28,12 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/oidc"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The role of a worker allows to fetch the history of a work item, and no other history.
@@ -145,9 +145,9 @@ func TestAnswerWithAnExpiredTokenOnlyNamesItsItem(t *testing.T) {
 func TestWaitThatOutlivesItsToken(t *testing.T) {
 	for agent, want := range map[string]codes.Code{"grpc-dotnet/2.67.0": codes.DeadlineExceeded, "grpc-python/1.70.0": codes.PermissionDenied} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, conn := expiring(t, &fake{wait: func(ctx context.Context, _ leader.WaitRequest) (leader.Instance, error) {
+			ctx, conn := expiring(t, &fake{wait: func(ctx context.Context, _ api.WaitRequest) (api.Instance, error) {
 				<-ctx.Done()
-				return leader.Instance{}, ctx.Err()
+				return api.Instance{}, ctx.Err()
 			}}, agent)
 			for _, want := range []codes.Code{want, codes.Unauthenticated} { // the same token cannot wait again
 				_, err := durabletask.NewTaskHubSidecarServiceClient(conn).WaitForInstanceCompletion(ctx, &durabletask.GetInstanceRequest{InstanceId: "a"})
@@ -229,8 +229,8 @@ func TestWhoSeesCanceled(t *testing.T) {
 		"grpc-java-netty/1.59.0":                   history.Canceled,
 		"":                                         history.Canceled,
 	} {
-		b := &fake{status: func(leader.StatusRequest) (leader.Instance, error) {
-			return leader.Instance{Status: history.Canceled}, nil
+		b := &fake{status: func(api.StatusRequest) (api.Instance, error) {
+			return api.Instance{Status: history.Canceled}, nil
 		}}
 		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs("user-agent", agent))
 		got, err := (&taskHubService{backend: b}).GetInstance(ctx, &durabletask.GetInstanceRequest{InstanceId: "a"})

@@ -8,25 +8,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // entityBackend answers for the entities of the tests.
-type entityBackend struct{ signaled chan leader.SignalRequest }
+type entityBackend struct{ signaled chan api.SignalRequest }
 
-func (b *entityBackend) Signal(_ context.Context, r leader.SignalRequest) error {
+func (b *entityBackend) Signal(_ context.Context, r api.SignalRequest) error {
 	if r.Operation == "flood" {
-		return leader.ErrFull
+		return api.ErrFull
 	}
 	b.signaled <- r
 	return nil
 }
 
-func (b *entityBackend) Entity(_ context.Context, r leader.EntityStatusRequest) (leader.Entity, error) {
-	e := leader.Entity{Ref: r.Entity}
+func (b *entityBackend) Entity(_ context.Context, r api.EntityStatusRequest) (api.Entity, error) {
+	e := api.Entity{Ref: r.Entity}
 	switch r.Entity.ID {
 	case "@counter@A":
 		e.Exists, e.Modified, e.Backlog, e.LockedBy, e.State = true, time.Unix(1, 0), 2, "order-42", history.Payload(`{"N": 7}`)
@@ -43,8 +43,8 @@ func (b *entityBackend) Entities(_ context.Context, q cluster.EntitiesQuery) (cl
 		first = 2
 	}
 	for i := first; i < min(first+2, 3); i++ {
-		list.Entities = append(list.Entities, leader.Entity{
-			Ref: leader.InstanceRef{Hub: q.Hub, ID: q.Prefix + history.InstanceID(fmt.Sprint(i))}, Modified: time.Unix(1, 0), State: history.Payload(fmt.Sprint(i * i)),
+		list.Entities = append(list.Entities, api.Entity{
+			Ref: api.InstanceRef{Hub: q.Hub, ID: q.Prefix + history.InstanceID(fmt.Sprint(i))}, Modified: time.Unix(1, 0), State: history.Payload(fmt.Sprint(i * i)),
 		})
 	}
 	if first == 0 {
@@ -99,7 +99,7 @@ func TestSignaledWithWhatWasGiven(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	r := <-b.signaled
-	if r.Entity != (leader.InstanceRef{Hub: "h", ID: "@counter@Key"}) || r.Operation != "Add" || string(r.Input) != "5" || r.Identity.ID == "" ||
+	if r.Entity != (api.InstanceRef{Hub: "h", ID: "@counter@Key"}) || r.Operation != "Add" || string(r.Input) != "5" || r.Identity.ID == "" ||
 		r.ScheduledTime.Before(began.Add(time.Hour)) || r.ScheduledTime.After(time.Now().Add(time.Hour)) {
 		t.Errorf("signaled %+v", r)
 	}

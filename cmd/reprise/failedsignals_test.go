@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // outcomeBackend has an entity without a state whose signals have failed.
@@ -29,7 +28,7 @@ var twoFailedSignals = []history.FailedSignal{
 	{Entity: "@counter@a", Operation: "sub", Time: time.Unix(8, 0), Input: history.Payload(`[1,`), InputBytes: 99, Failure: &history.Failure{Message: "no"}},
 }
 
-func (outcomeBackend) CallEntity(ctx context.Context, r leader.CallRequest) (history.OperationResult, error) {
+func (outcomeBackend) CallEntity(ctx context.Context, r api.CallRequest) (history.OperationResult, error) {
 	switch r.Operation {
 	case "fail":
 		return history.OperationResult{Failure: &history.Failure{Message: "not enough"}}, nil

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func (b *backend) fork(r api.ForkParams) (api.Forked, error) {
@@ -15,11 +14,11 @@ func (b *backend) fork(r api.ForkParams) (api.Forked, error) {
 	case err != nil:
 		return api.Forked{}, err
 	case r.NewID == "i":
-		return api.Forked{}, leader.ErrExists
+		return api.Forked{}, api.ErrExists
 	case r.Event == 12 && !r.Undone.AllowsRepeats():
-		return api.Forked{}, fmt.Errorf("%w: add --allow-repeats", leader.ErrNotForkable)
+		return api.Forked{}, fmt.Errorf("%w: add --allow-repeats", api.ErrNotForkable)
 	case r.Event == 9:
-		return api.Forked{}, fmt.Errorf("%w: it waits for an entity", leader.ErrNotForkable)
+		return api.Forked{}, fmt.Errorf("%w: it waits for an entity", api.ErrNotForkable)
 	}
 	return api.Forked{ID: cmp.Or(r.NewID, "0123456789abcdef0123456789abcdef"), Event: int(r.Event / 3 * 3)}, nil
 }

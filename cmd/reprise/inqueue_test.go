@@ -9,21 +9,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // fullKey refuses the starts for the key "full", and for the queue "unknown".
 type fullKey struct{ *backend }
 
-func (b fullKey) StartInstance(ctx context.Context, r leader.StartRequest) (leader.StartAnswer, error) {
+func (b fullKey) StartInstance(ctx context.Context, r api.StartRequest) (api.StartAnswer, error) {
 	if r.Queue != nil && r.Queue.Key == "full" {
-		return leader.StartAnswer{}, leader.ErrQueueFull
+		return api.StartAnswer{}, api.ErrQueueFull
 	}
 	if r.Queue != nil && r.Queue.Queue == "unknown" {
-		return leader.StartAnswer{}, leader.ErrNoQueue
+		return api.StartAnswer{}, api.ErrNoQueue
 	}
 	return b.backend.StartInstance(ctx, r)
 }
@@ -33,7 +33,7 @@ func TestStartInQueue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	hub := fullKey{&backend{started: make(chan leader.StartRequest, 16)}}
+	hub := fullKey{&backend{started: make(chan api.StartRequest, 16)}}
 	s := server.NewFor(hub, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })

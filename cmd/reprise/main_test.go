@@ -23,7 +23,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/settings"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // outcome is what a run of the program left.
@@ -41,7 +40,7 @@ func try(t *testing.T, stdin string, args ...string) outcome {
 
 // backend answers for the instances of the tests.
 type backend struct {
-	started chan leader.StartRequest
+	started chan api.StartRequest
 	entityBackend
 	asked
 	backupBackend
@@ -58,15 +57,15 @@ func (*backend) MemoryBudget() memory.Budget         { return memory.Divide(1 <<
 func (*backend) ClusterID() string                   { return "c" }
 func (*backend) CountRefusal(history.TaskHub, error) {}
 
-func (b *backend) instance(id history.InstanceID) (leader.Instance, error) {
-	in := leader.Instance{
-		Ref: leader.InstanceRef{Hub: "default", ID: id}, Name: "o", Execution: "0123",
+func (b *backend) instance(id history.InstanceID) (api.Instance, error) {
+	in := api.Instance{
+		Ref: api.InstanceRef{Hub: "default", ID: id}, Name: "o", Execution: "0123",
 		Created: time.Unix(1, 0), Updated: time.Unix(2, 0), Waiting: []string{"activity a, attempt 2"}, HistoryEvents: 4,
 		Deadline: time.Unix(9, 0), CancelRequested: time.Unix(8, 0), CancelReason: "no more",
 	}
 	switch id {
 	case "none":
-		return in, leader.ErrNotFound
+		return in, api.ErrNotFound
 	case "failed":
 		in.Status, in.Failure = history.Failed, &history.Failure{Message: "no stock"}
 	case "panicked":
@@ -89,53 +88,53 @@ func (b *backend) instance(id history.InstanceID) (leader.Instance, error) {
 	return in, nil
 }
 
-func (b *backend) StartInstance(_ context.Context, r leader.StartRequest) (leader.StartAnswer, error) {
+func (b *backend) StartInstance(_ context.Context, r api.StartRequest) (api.StartAnswer, error) {
 	if r.Instance.ID == "taken" {
-		return leader.StartAnswer{}, leader.ErrExists
+		return api.StartAnswer{}, api.ErrExists
 	}
 	b.started <- r
-	return leader.StartAnswer{Execution: r.Execution, Started: true}, nil
+	return api.StartAnswer{Execution: r.Execution, Started: true}, nil
 }
 
-func (b *backend) Cancel(_ context.Context, r leader.CancelRequest) error {
+func (b *backend) Cancel(_ context.Context, r api.CancelRequest) error {
 	if err := history.ValidateReason(r.Reason); err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	_, err := b.instance(r.Instance.ID)
 	return err
 }
 
-func (b *backend) Raise(_ context.Context, r leader.RaiseRequest) error {
+func (b *backend) Raise(_ context.Context, r api.RaiseRequest) error {
 	if r.Name == "flood" {
-		return leader.ErrFull
+		return api.ErrFull
 	}
 	if r.Instance.ID == "late" && r.RefuseEnded {
-		return leader.ErrEnded
+		return api.ErrEnded
 	}
 	_, err := b.instance(r.Instance.ID)
 	return err
 }
 
-func (b *backend) Status(_ context.Context, r leader.StatusRequest) (leader.Instance, error) {
+func (b *backend) Status(_ context.Context, r api.StatusRequest) (api.Instance, error) {
 	return b.instance(r.Instance.ID)
 }
 
-func (b *backend) Wait(ctx context.Context, r leader.WaitRequest) (leader.Instance, error) {
+func (b *backend) Wait(ctx context.Context, r api.WaitRequest) (api.Instance, error) {
 	if r.Instance.ID == "endless" || r.Instance.ID == "parked" {
 		<-ctx.Done()
-		return leader.Instance{}, ctx.Err()
+		return api.Instance{}, ctx.Err()
 	}
 	return b.instance(r.Instance.ID)
 }
 
-func (b *backend) History(_ context.Context, r leader.HistoryRequest) (leader.HistoryPage, error) {
+func (b *backend) History(_ context.Context, r api.HistoryRequest) (api.HistoryPage, error) {
 	switch r.Instance.ID {
 	case "none":
-		return leader.HistoryPage{}, leader.ErrNotFound
+		return api.HistoryPage{}, api.ErrNotFound
 	case "new":
-		return leader.HistoryPage{}, nil
+		return api.HistoryPage{}, nil
 	}
-	return leader.HistoryPage{Events: []history.Event{
+	return api.HistoryPage{Events: []history.Event{
 		{ID: history.NoID, Time: time.Unix(1, 0), Body: history.OrchestratorStarted{}},
 		{ID: 0, Time: time.Unix(1, 0), Body: &history.TaskScheduled{Name: "a", Input: history.Payload(`1`)}},
 		{ID: 1, Time: time.Unix(1, 0), Body: &history.PatchApplied{Patch: "new"}},
@@ -144,7 +143,7 @@ func (b *backend) History(_ context.Context, r leader.HistoryRequest) (leader.Hi
 	}}, nil
 }
 
-func (*backend) Streams(context.Context, leader.StreamsRequest) ([]history.StreamInfo, error) {
+func (*backend) Streams(context.Context, api.StreamsRequest) ([]history.StreamInfo, error) {
 	return nil, nil
 }
 
@@ -159,7 +158,7 @@ func (b *backend) Describe(context.Context) (api.Cluster, error) {
 // serve serves a backend on a port and names it in the environment.
 func serve(t *testing.T) *backend {
 	t.Helper()
-	b := &backend{started: make(chan leader.StartRequest, 16), repairBackend: repairBackend{make(chan api.ResolveParams, 1)}, entityBackend: entityBackend{make(chan leader.SignalRequest, 16)}}
+	b := &backend{started: make(chan api.StartRequest, 16), repairBackend: repairBackend{make(chan api.ResolveParams, 1)}, entityBackend: entityBackend{make(chan api.SignalRequest, 16)}}
 	serveBackend(t, b)
 	return b
 }
@@ -305,8 +304,8 @@ func TestExitCodesAndOutput(t *testing.T) {
 
 func TestStartOfAnExistingID(t *testing.T) {
 	b := serve(t)
-	use, replace := leader.KeepExisting, leader.Replace
-	for flags, want := range map[string]leader.ReusePolicy{
+	use, replace := api.ReuseKeep, api.ReuseReplace
+	for flags, want := range map[string]api.ReusePolicy{
 		"":                         {},
 		"--replace=running,Failed": {history.Running: replace, history.Failed: replace},
 		"--replace Completed,Failed,Canceled,Terminated": {history.Completed: replace, history.Failed: replace, history.Canceled: replace, history.Terminated: replace},

@@ -10,18 +10,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // overloadedCluster refuses every start.
 type overloadedCluster struct{ *backend }
 
-func (overloadedCluster) StartInstance(context.Context, leader.StartRequest) (leader.StartAnswer, error) {
-	return leader.StartAnswer{}, &leader.OverloadError{Reason: "much waits", RetryAfter: time.Minute}
+func (overloadedCluster) StartInstance(context.Context, api.StartRequest) (api.StartAnswer, error) {
+	return api.StartAnswer{}, &api.OverloadError{Reason: "much waits", RetryAfter: time.Minute}
 }
 
 func TestStartUnderOverload(t *testing.T) {

@@ -9,12 +9,11 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func (b *backend) describeEntity(ctx context.Context, c api.Call, p api.OneEntity) (history.EntityDetail, error) {
 	ref := c.Instance(p.ID)
-	e, err := b.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	e, err := b.Entity(ctx, api.EntityStatusRequest{Entity: ref})
 	d := history.EntityDetail{ID: ref.ID, Exists: e.Exists, State: history.JSONPayload(e.State), Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog)}
 	if ref.ID == "@counter@locked" {
 		d.Parked = `no node binds operation "ad"`

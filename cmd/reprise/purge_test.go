@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Purge purges one instance, or three with children.
@@ -17,7 +16,7 @@ func (b *backend) purge(p api.PurgeParams) (api.Purged, error) {
 	case err != nil:
 		return api.Purged{}, err
 	case in.Status == history.Running:
-		return api.Purged{}, leader.ErrNotEnded
+		return api.Purged{}, api.ErrNotEnded
 	case p.Recursive:
 		return api.Purged{Count: 3}, nil
 	}

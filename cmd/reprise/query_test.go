@@ -6,45 +6,46 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // asked answers what is asked of orchestrations in the tests.
 type asked struct{}
 
-func (asked) Query(_ context.Context, r leader.QueryRequest) (leader.QueryAnswer, error) {
+func (asked) Query(_ context.Context, r api.QueryRequest) (api.QueryAnswer, error) {
 	switch {
 	case r.Instance.ID == "none":
-		return leader.QueryAnswer{}, leader.ErrNotFound
+		return api.QueryAnswer{}, api.ErrNotFound
 	case r.Name == history.StackQuery && r.Instance.ID == "waits":
-		return leader.QueryAnswer{Result: history.Payload(`{"coroutines": [{"count": 1, "waitsIn": "reprise.Event.Await",
+		return api.QueryAnswer{Result: history.Payload(`{"coroutines": [{"count": 1, "waitsIn": "reprise.Event.Await",
 			"frames": [{"function": "shop.order", "file": "order.go", "line": 7}]}, {"count": 2}], "more": 3}`)}, nil
 	case r.Name == "refuse":
-		return leader.QueryAnswer{Failure: &history.Failure{Message: "not today"}}, nil
+		return api.QueryAnswer{Failure: &history.Failure{Message: "not today"}}, nil
 	case r.Name != "progress":
-		return leader.QueryAnswer{}, fmt.Errorf("%w: it handles progress", leader.ErrNoHandler)
+		return api.QueryAnswer{}, fmt.Errorf("%w: it handles progress", contract.ErrNoHandler)
 	}
-	return leader.QueryAnswer{Result: append(history.Payload(`"at `), append(r.Input, '"')...)}, nil
+	return api.QueryAnswer{Result: append(history.Payload(`"at `), append(r.Input, '"')...)}, nil
 }
 
-func (asked) Update(ctx context.Context, r leader.UpdateRequest) (leader.UpdateReply, error) {
+func (asked) Update(ctx context.Context, r api.UpdateRequest) (api.UpdateReply, error) {
 	switch {
 	case r.Instance.ID == "none":
-		return leader.UpdateReply{}, leader.ErrNotFound
+		return api.UpdateReply{}, api.ErrNotFound
 	case r.Identity.ID == "":
-		return leader.UpdateReply{}, leader.ErrInvalid
+		return api.UpdateReply{}, api.ErrInvalid
 	case r.Name == "refuse":
-		return leader.UpdateReply{Refused: true, Failure: &history.Failure{Message: "not today"}}, nil
+		return api.UpdateReply{Refused: true, Failure: &history.Failure{Message: "not today"}}, nil
 	case r.Name == "slow":
 		<-ctx.Done()
-		return leader.UpdateReply{}, ctx.Err()
+		return api.UpdateReply{}, ctx.Err()
 	case r.Name == "late":
-		return leader.UpdateReply{Failure: &history.Failure{Type: history.FailureEnded, Message: "it ended"}}, nil
+		return api.UpdateReply{Failure: &history.Failure{Type: history.FailureEnded, Message: "it ended"}}, nil
 	case r.Name != "price":
-		return leader.UpdateReply{Failure: &history.Failure{Type: history.FailureNoHandler, Message: "it handles price"}}, nil
+		return api.UpdateReply{Failure: &history.Failure{Type: history.FailureNoHandler, Message: "it handles price"}}, nil
 	}
-	return leader.UpdateReply{Result: r.Input}, nil
+	return api.UpdateReply{Result: r.Input}, nil
 }
 
 // wanted is a row of a table of commands and what they do.

@@ -8,13 +8,12 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func (b *backend) rewind(r api.RewindParams) (api.None, error) {
 	in, err := b.instance(r.ID)
 	if err == nil && in.Status != history.Failed {
-		err = fmt.Errorf("%w: it has not failed; it is %s (%s)", leader.ErrNotRewindable, in.Status, r.Reason)
+		err = fmt.Errorf("%w: it has not failed; it is %s (%s)", api.ErrNotRewindable, in.Status, r.Reason)
 	}
 	return api.None{}, err
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/flow"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -28,9 +27,9 @@ func (b *scheduleBackend) change(name string, c schedule.Command) (schedule.Answ
 	b.commands = append(b.commands, c)
 	switch {
 	case name == "none":
-		return schedule.Answer{}, leader.ErrNotFound
+		return schedule.Answer{}, api.ErrNotFound
 	case c.Action == schedule.Create && name == "taken":
-		return schedule.Answer{}, leader.ErrExists
+		return schedule.Answer{}, api.ErrExists
 	case c.Spec != nil:
 		b.made = c.Spec
 	}
@@ -42,7 +41,7 @@ func (b *scheduleBackend) schedule(r api.ScheduleName) (schedule.View, error) {
 	b.scheduling.Lock()
 	defer b.scheduling.Unlock()
 	if name == "none" {
-		return schedule.View{}, leader.ErrNotFound
+		return schedule.View{}, api.ErrNotFound
 	}
 	v := shownSchedule()
 	if b.made != nil {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/server"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // busyHub refuses every other start because of a limit.
@@ -23,9 +23,9 @@ type busyHub struct {
 	calls atomic.Int64
 }
 
-func (b *busyHub) StartInstance(ctx context.Context, r leader.StartRequest) (leader.StartAnswer, error) {
+func (b *busyHub) StartInstance(ctx context.Context, r api.StartRequest) (api.StartAnswer, error) {
 	if b.calls.Add(1)%2 == 1 {
-		return leader.StartAnswer{}, &leader.LimitError{Limit: "at most 1 start a second", RetryAfter: time.Millisecond}
+		return api.StartAnswer{}, &api.LimitError{Limit: "at most 1 start a second", RetryAfter: time.Millisecond}
 	}
 	return b.backend.StartInstance(ctx, r)
 }
@@ -36,7 +36,7 @@ func TestStartManyWaitsForLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	hub := &busyHub{backend: &backend{started: make(chan leader.StartRequest, 16)}}
+	hub := &busyHub{backend: &backend{started: make(chan api.StartRequest, 16)}}
 	s := server.NewFor(hub, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })

@@ -9,27 +9,27 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Watch tells of three states, of which the last is that of all instances of the tests.
-func (asked) Watch(ctx context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
+func (asked) Watch(ctx context.Context, r api.WatchRequest) (api.WatchAnswer, error) {
 	in, err := (&backend{}).instance(r.Instance.ID)
 	if err != nil {
-		return leader.WatchAnswer{}, err
+		return api.WatchAnswer{}, err
 	}
-	seen := leader.Seen{Epoch: 1, Sum: r.Seen.Sum + 1}
+	seen := api.Seen{Epoch: 1, Sum: r.Seen.Sum + 1}
 	if seen.Sum <= 2 {
 		in.Status, in.Output, in.Failure = history.Running, nil, nil
 		in.CustomStatus = history.Payload(fmt.Sprintf("{\"at\": %d}", seen.Sum))
 		in.Tags = map[string]string{"stage": "two\nlines", "a": "b"}
 	} else if r.Instance.ID == "endless" {
 		<-ctx.Done()
-		return leader.WatchAnswer{}, ctx.Err()
+		return api.WatchAnswer{}, ctx.Err()
 	}
-	return leader.WatchAnswer{Instance: in, Seen: seen}, nil
+	return api.WatchAnswer{Instance: in, Seen: seen}, nil
 }
 
 func TestWatchCommand(t *testing.T) {

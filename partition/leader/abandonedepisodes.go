@@ -8,18 +8,18 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// parkAbandoned parks an instance whose job got an [ErrNoLocal].
+// parkAbandoned parks an instance whose job got an [contract.ErrNoLocal].
 func (pk *parking) parkAbandoned(j *job) error {
 	cause := partition.LocalActivityUnbound
 	switch {
-	case errors.Is(j.err, ErrCodec):
+	case errors.Is(j.err, contract.ErrCodec):
 		cause = partition.CodecFailed
 		if !contract.ReasonOf(j.err).Code.IsOfType() {
 			pk.trials.planCodecRound()
 		}
-	case errors.Is(j.err, ErrPanicked):
+	case errors.Is(j.err, contract.ErrPanicked):
 		cause = partition.Panicked
-	case errors.Is(j.err, ErrMismatch):
+	case errors.Is(j.err, contract.ErrMismatch):
 		cause = partition.Nondeterministic
 	}
 	return pk.parkAfter(j, parkedBy(j.instance, cause, j.err))

@@ -44,14 +44,14 @@ func (ac *activities) connectParts() {
 	ac.notes = waitNotes{base: ac.base, activities: ac, instances: ac.instances, waiting: &ac.waiting, recovery: &ac.recovery}
 	ac.recovery = activityRecovery{
 		base: ac.base, activities: ac, instances: ac.instances, timers: ac.timers, waiting: &ac.waiting, notes: &ac.notes,
-		lostBeforeSurvey: make(map[AttemptID]bool),
+		lostBeforeSurvey: make(map[contract.AttemptID]bool),
 	}
 }
 
 // attempt is a pending activity in memory. Its id is that of the newest attempt.
 type attempt struct {
 	instance *loadedInstance
-	id       AttemptID
+	id       contract.AttemptID
 	row      *partition.Activity
 	state    attemptState
 	// scheduled holds the input. Nil: it has to be read from the history.
@@ -139,7 +139,7 @@ func (ac *activities) callerOf(a *attempt) uint64 {
 
 // newAttempt returns a pending activity without adding it to its instance.
 func (ac *activities) newAttempt(in *loadedInstance, taskID int32, row *partition.Activity) *attempt {
-	return &attempt{instance: in, row: row, id: AttemptID{
+	return &attempt{instance: in, row: row, id: contract.AttemptID{
 		Partition: ac.cfg.Partition, Hub: in.ref.Hub, Instance: in.ref.ID, Execution: row.Execution, TaskID: taskID,
 	}}
 }
@@ -259,7 +259,7 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		ac.broken = err
 		return false
 	}
-	task := ActivityTask{
+	task := contract.ActivityTask{
 		Number: int(scheduled.Earlier) + a.row.Attempt,
 		Name:   scheduled.Name, Version: scheduled.Version, FilterVersion: a.row.Version, Input: scheduled.Input,
 		Key:     a.idempotencyKey(scheduled),
@@ -319,11 +319,11 @@ func (a *attempt) idempotencyKey(scheduled *history.TaskScheduled) string {
 	if !scheduled.Key.IsZero() {
 		return string(a.id.Hub) + "/" + string(a.id.Instance) + "/" + scheduled.Key.String()
 	}
-	return IdempotencyKey(ExecutionKey{Hub: a.id.Hub, Instance: a.id.Instance, Execution: a.id.Execution}, a.id.TaskID-scheduled.SinceFirst)
+	return IdempotencyKey(contract.ExecutionKey{Hub: a.id.Hub, Instance: a.id.Instance, Execution: a.id.Execution}, a.id.TaskID-scheduled.SinceFirst)
 }
 
 // IdempotencyKey returns the key that all attempts of an activity share.
-func IdempotencyKey(key ExecutionKey, taskID int32) string {
+func IdempotencyKey(key contract.ExecutionKey, taskID int32) string {
 	return contract.IdempotencyKey(key, taskID)
 }
 
@@ -351,7 +351,7 @@ func (ac *activities) dispatchAgain(a *attempt) {
 
 // cancellation tells a node that the result of an attempt is not needed, and why.
 type cancellation struct {
-	id     AttemptID
+	id     contract.AttemptID
 	reason string
 }
 

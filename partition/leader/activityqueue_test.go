@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
@@ -91,8 +93,8 @@ func TestOrderOfALongQueue(t *testing.T) {
 		"one leader": func(*queueRig) {},
 		"new leader": (*queueRig).lead,
 		"resumed": func(b *queueRig) {
-			b.must(b.leader.Suspend(b.t.Context(), SuspendRequest{Instance: ref("big1")}))
-			b.must(b.leader.Resume(b.t.Context(), ResumeRequest{Instance: ref("big1")}))
+			b.must(b.leader.Suspend(b.t.Context(), api.SuspendRequest{Instance: ref("big1")}))
+			b.must(b.leader.Resume(b.t.Context(), api.ResumeRequest{Instance: ref("big1")}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -155,18 +157,18 @@ func TestPlacesInAQueueOnDisk(t *testing.T) {
 		b.start("terminated", steps(2, 0, "")...)
 		b.start("late", &history.TaskScheduled{Name: "step", Options: &history.TaskOptions{ScheduleToStart: time.Second}})
 		b.start("once", &history.TaskScheduled{Name: "step", Options: &history.TaskOptions{AtMostOnce: true}})
-		b.must(b.leader.Suspend(b.t.Context(), SuspendRequest{Instance: ref("suspended")}))
+		b.must(b.leader.Suspend(b.t.Context(), api.SuspendRequest{Instance: ref("suspended")}))
 		b.terminate(ref("terminated"))
 
 		b.expect("retried#0 a#0 a#1")
-		b.leader.Complete(ActivityResult{Attempt: b.given[0].Attempt, Failure: &history.Failure{Message: "no"}}, func(error) {})
-		b.leader.AttemptsLost("n1", []AttemptID{b.given[1].Attempt})
-		b.leader.AttemptsRefused([]AttemptID{b.given[2].Attempt})
+		b.leader.Complete(contract.ActivityResult{Attempt: b.given[0].Attempt, Failure: &history.Failure{Message: "no"}}, func(error) {})
+		b.leader.AttemptsLost("n1", []contract.AttemptID{b.given[1].Attempt})
+		b.leader.AttemptsRefused([]contract.AttemptID{b.given[2].Attempt})
 		b.pass(2 * time.Second)
 		b.start("new", steps(1, 0, "")...)
 		b.expect("a#0 a#1 a#2 a#3")
 		b.expect("once#0")
-		b.must(b.leader.Resume(b.t.Context(), ResumeRequest{Instance: ref("suspended")}))
+		b.must(b.leader.Resume(b.t.Context(), api.ResumeRequest{Instance: ref("suspended")}))
 		b.expect("suspended#0 suspended#1")
 		b.expect("retried#0")
 		b.expect("new#0")
@@ -187,7 +189,7 @@ func TestRefusedAttemptsKeepTheirTurns(t *testing.T) {
 					b.t.Fatalf("%s was offered first, want %s", got, want)
 				}
 				for _, task := range b.given[1:] {
-					b.leader.AttemptsRefused([]AttemptID{task.Attempt})
+					b.leader.AttemptsRefused([]contract.AttemptID{task.Attempt})
 				}
 				b.pass(time.Millisecond)
 			}

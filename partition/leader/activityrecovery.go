@@ -3,6 +3,8 @@ package leader
 import (
 	"time"
 
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -22,9 +24,9 @@ type activityRecovery struct {
 
 	// Until the survey is over, it is not known which attempts of earlier leaders still run.
 	surveyed         bool
-	surveyedAt       time.Duration      // by the loop's uptime
-	afterSurvey      []input            // results and requests that wait for the survey
-	lostBeforeSurvey map[AttemptID]bool // attempts whose nodes died during the survey
+	surveyedAt       time.Duration               // by the loop's uptime
+	afterSurvey      []input                     // results and requests that wait for the survey
+	lostBeforeSurvey map[contract.AttemptID]bool // attempts whose nodes died during the survey
 	late             lateSurvey
 
 	// Pending activities that are only in the state.
@@ -34,7 +36,7 @@ type activityRecovery struct {
 }
 
 // surveyResult is an input: the attempts that nodes run, or hold the results of.
-type surveyResult []AttemptID
+type surveyResult []contract.AttemptID
 
 func (ids surveyResult) fail() {}
 
@@ -62,7 +64,7 @@ func (rc *activityRecovery) postpone(i input) bool {
 
 // endSurvey takes over the attempts that the survey found, and begins to read the pending
 // activities. It returns the inputs that waited for the survey.
-func (rc *activityRecovery) endSurvey(found []AttemptID) (postponed []input, err error) {
+func (rc *activityRecovery) endSurvey(found []contract.AttemptID) (postponed []input, err error) {
 	for _, id := range found {
 		if rc.lostBeforeSurvey[id] {
 			continue // its node died during the survey
@@ -92,11 +94,11 @@ const superseded = "there is a newer attempt"
 func sameEra(a, b uint64) bool { return a>>32 == b>>32 }
 
 // adopt takes over an attempt of an earlier leader, or cancels it.
-func (rc *activityRecovery) adopt(id AttemptID) error {
+func (rc *activityRecovery) adopt(id contract.AttemptID) error {
 	if id.Fence.Epoch >= rc.epoch {
 		return nil // this leader dispatched it during the survey
 	}
-	in, err := rc.instances.load(InstanceRef{id.Hub, id.Instance})
+	in, err := rc.instances.load(api.InstanceRef{Hub: id.Hub, ID: id.Instance})
 	if err != nil {
 		return err
 	}
@@ -215,7 +217,7 @@ const mostRecovered = 4096
 
 // recover dispatches a pending activity, unless it is in memory already.
 func (rc *activityRecovery) recover(addr partition.Address, id int32, row *partition.Activity) error {
-	ref := InstanceRef{addr.Hub, addr.ID}
+	ref := api.InstanceRef{Hub: addr.Hub, ID: addr.ID}
 	if in := rc.instances.loaded[ref]; in != nil && in.attempts[id] != nil || rc.mayBeFound(addr.Hub, row) {
 		return nil
 	}

@@ -29,7 +29,7 @@ func (l *loop) refuseIfBehind(q *request, name string) (refused bool) {
 	return err != nil
 }
 
-// refusal returns an [OverloadError] if a client must not start more instances with a name, because too
+// refusal returns an [api.OverloadError] if a client must not start more instances with a name, because too
 // much of their work waits.
 func (tq *turnQueues) refusal(hub history.TaskHub, name string) error {
 	q := tq.queues[queueName{hub, name}]

@@ -3,6 +3,7 @@ package leader
 import (
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/internal/purged"
@@ -65,16 +66,16 @@ func (an *answers) newMessage(q *request, body history.Body) *message {
 
 // messageWritten answers a request whose message the open entry writes.
 func (an *answers) messageWritten(q *request, in *loadedInstance) {
-	a := StartAnswer{Execution: in.record.Execution}
+	a := api.StartAnswer{Execution: in.record.Execution}
 	if q.orStart != nil || q.identity.Receipt {
-		a = StartAnswer{in.record.StartedAs(), q.orStart != nil && q.orStart.started}
+		a = api.StartAnswer{Execution: in.record.StartedAs(), Started: q.orStart != nil && q.orStart.started}
 	}
 	switch r := q.command.(type) {
 	case *updateCommand, *callCommand:
 		an.acceptUpdate(q, in)
 		return
 	case *startCommand:
-		a = StartAnswer{Execution: r.Execution, Started: true}
+		a = api.StartAnswer{Execution: r.Execution, Started: true}
 	}
 	an.conclude(q, a, nil)
 }
@@ -92,13 +93,13 @@ func (an *answers) messageDropped(q *request) {
 	case *raiseCommand:
 		err = r.ended()
 	case *completeCommand, *resolveCommand:
-		err = ErrStale
+		err = api.ErrStale
 	}
-	an.conclude(q, StartAnswer{}, err)
+	an.conclude(q, api.StartAnswer{}, err)
 }
 
 // conclude answers a request and remembers the answer.
-func (an *answers) conclude(q *request, a StartAnswer, err error) {
+func (an *answers) conclude(q *request, a api.StartAnswer, err error) {
 	if q.identity.ID != "" {
 		delete(an.pending, q.key())
 		an.remember(q, partition.Answer{Code: codeOf(err), Execution: a.Execution, Started: a.Started})
@@ -142,14 +143,14 @@ func (an *answers) due() time.Duration {
 	return an.deleteAt
 }
 
-// deleteOld deletes the answers that were outdated already at the last call, [AnswerGrace] ago.
+// deleteOld deletes the answers that were outdated already at the last call, [api.AnswerGrace] ago.
 // The partition's clock may jump, so only the monotonic clock can say how long that is.
 func (an *answers) deleteOld() error {
 	if an.uptime < an.deleteAt {
 		return an.forgetUpdates()
 	}
 	before := an.deleteBefore
-	an.deleteAt, an.deleteBefore = an.uptime+AnswerGrace, an.now.Add(-an.cfg.Limits.AnswerWindow)
+	an.deleteAt, an.deleteBefore = an.uptime+api.AnswerGrace, an.now.Add(-an.cfg.Limits.AnswerWindow)
 	if before.IsZero() {
 		return nil
 	}

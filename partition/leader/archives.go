@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -40,9 +41,9 @@ const (
 func (ar *archives) write(dir string, due []partition.Ended) {
 	w := &archiveWritten{instances: due, dir: dir}
 	ar.writing, ar.giveUpAt = w, ar.uptime+archivePatience
-	refs := make([]InstanceRef, len(due))
+	refs := make([]api.InstanceRef, len(due))
 	for i, e := range due {
-		refs[i] = InstanceRef{e.Hub, e.ID}
+		refs[i] = api.InstanceRef{Hub: e.Hub, ID: e.ID}
 	}
 	go func() {
 		files := slices.Collect(slices.Chunk(refs, archivedPerFile))

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -81,7 +82,7 @@ func (ts *timers) unfired(in *loadedInstance) (due []partition.Timer, err error)
 
 // noteArmed keeps [loadedInstance].noTimerBefore true.
 func (ts *timers) noteArmed(t partition.Timer) {
-	if in := ts.instances.loaded[InstanceRef{t.Address.Hub, t.Address.ID}]; in != nil && t.Due.Before(in.noTimerBefore) {
+	if in := ts.instances.loaded[api.InstanceRef{Hub: t.Address.Hub, ID: t.Address.ID}]; in != nil && t.Due.Before(in.noTimerBefore) {
 		in.noTimerBefore = t.Due
 	}
 }

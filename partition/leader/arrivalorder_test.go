@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -17,7 +18,7 @@ type listener struct {
 	heard []string
 }
 
-func (l *listener) Episode(_ context.Context, req EpisodeRequest) (episode history.Episode, _ error) {
+func (l *listener) Episode(_ context.Context, req contract.EpisodeRequest) (episode history.Episode, _ error) {
 	for _, e := range req.Arrived {
 		switch b := e.Body.(type) {
 		case *history.ExecutionStarted:

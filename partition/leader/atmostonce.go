@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/suspicion"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -60,7 +61,7 @@ func (ac *activities) withdrawIntent(a *attempt) {
 }
 
 // refusedAttempts is an input: attempts that nodes did not begin.
-type refusedAttempts []AttemptID
+type refusedAttempts []contract.AttemptID
 
 func (ids refusedAttempts) fail() {}
 

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // runningAttempts tells readers which activities run. Only the loop changes it.
 type runningAttempts struct {
 	mu sync.RWMutex
-	by map[AttemptID]runningAttempt // the keys have no fence
+	by map[contract.AttemptID]runningAttempt // the keys have no fence
 }
 
 type runningAttempt struct {
@@ -21,7 +22,7 @@ type runningAttempt struct {
 	interruptions int // see [partition.Activity]
 }
 
-func (r *runningAttempts) set(id AttemptID, run runningAttempt) {
+func (r *runningAttempts) set(id contract.AttemptID, run runningAttempt) {
 	run.fence, id.Fence = id.Fence, history.Fence{}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -29,7 +30,7 @@ func (r *runningAttempts) set(id AttemptID, run runningAttempt) {
 }
 
 // noteSign notes a sign of life, if it is that of a running attempt.
-func (r *runningAttempts) noteSign(id AttemptID, now time.Time) {
+func (r *runningAttempts) noteSign(id contract.AttemptID, now time.Time) {
 	fence := id.Fence
 	id.Fence = history.Fence{}
 	r.mu.Lock()
@@ -40,7 +41,7 @@ func (r *runningAttempts) noteSign(id AttemptID, now time.Time) {
 	}
 }
 
-func (r *runningAttempts) remove(id AttemptID) {
+func (r *runningAttempts) remove(id contract.AttemptID) {
 	id.Fence = history.Fence{}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -48,7 +49,7 @@ func (r *runningAttempts) remove(id AttemptID) {
 }
 
 // find looks up an activity by an ID without a fence.
-func (r *runningAttempts) find(id AttemptID) (runningAttempt, bool) {
+func (r *runningAttempts) find(id contract.AttemptID) (runningAttempt, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	run, ok := r.by[id]

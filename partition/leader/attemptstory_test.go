@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // outside plays a node that reports on an attempt, or a client that has its token.
@@ -22,23 +24,23 @@ func (s *story) outside(t *testing.T, cmd, name string, final bool, opt func(str
 	what := describeAttempt(id)
 	switch cmd {
 	case "pending":
-		r := ActivityResult{Attempt: id, Node: "n1", Pending: true, Progress: data}
+		r := contract.ActivityResult{Attempt: id, Node: "n1", Pending: true, Progress: data}
 		if ran := opt("ran"); ran != "" {
 			r.Ran = duration(t, ran)
 		}
 		s.leader.Complete(r, func(err error) { s.note("%s is pending: %v", what, err) })
 	case "heartbeat":
-		s.leader.Heartbeats([]Heartbeat{{Attempt: id, Progress: data}}, func(unwanted []AttemptID, err error) {
+		s.leader.Heartbeats([]contract.Heartbeat{{Attempt: id, Progress: data}}, func(unwanted []contract.AttemptID, err error) {
 			s.note("heartbeat of %s: %d unwanted, %v", what, len(unwanted), err)
 		})
 	case "token":
-		req := CompleteRequest{Token: token, Result: history.Payload(opt("result")), Identity: s.identity(t, opt)}
+		req := api.CompleteRequest{Token: token, Result: history.Payload(opt("result")), Identity: s.identity(t, opt)}
 		if f := opt("failure"); f != "" {
 			req.Result, req.Failure = nil, &history.Failure{Type: "error", Message: f, NonRetriable: final}
 		}
 		go func() { s.heard("completed %s: %v", what, s.leader.CompleteByToken(context.Background(), req)) }()
 	case "beat":
-		req := HeartbeatRequest{Token: token, Progress: data}
+		req := api.HeartbeatRequest{Token: token, Progress: data}
 		go func() { s.heard("heard of %s: %v", what, s.leader.HeartbeatByToken(context.Background(), req)) }()
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -17,7 +18,7 @@ const busyTurns = 20
 // beBusy runs turns that earn no credit for purges.
 func (r *purgeRig) beBusy() {
 	for range busyTurns {
-		r.ok(r.Signal(r.t.Context(), SignalRequest{Entity: InstanceRef{"other", "@counter@a"}, Operation: "add:1"}))
+		r.ok(r.Signal(r.t.Context(), api.SignalRequest{Entity: api.InstanceRef{Hub: "other", ID: "@counter@a"}, Operation: "add:1"}))
 		r.pass(0)
 	}
 }
@@ -37,7 +38,7 @@ func TestBackgroundWorkGivesWay(t *testing.T) {
 		"retention": {ended, func(r *purgeRig) { r.retain(history.Retention{Completed: time.Second}, "") }, partition.TableEnded, 0},
 		"job": {ended, func(r *purgeRig) {
 			each(r, func(id string) {
-				_, err := r.Purge(r.t.Context(), PurgeRequest{Instance: ref(id), Identity: RequestIdentity{ID: id, Sent: time.Now(), ByActivity: true}})
+				_, err := r.Purge(r.t.Context(), api.PurgeRequest{Instance: ref(id), Identity: api.RequestIdentity{ID: id, Sent: time.Now(), ByActivity: true}})
 				r.ok(err)
 			})
 		}, partition.TableEnded, 0},
@@ -47,7 +48,7 @@ func TestBackgroundWorkGivesWay(t *testing.T) {
 		}, partition.TableEnded, 0},
 		"expiry": {func(r *purgeRig) {
 			each(r, func(id string) {
-				r.ok(r.Signal(r.t.Context(), SignalRequest{Entity: ref("@counter@" + id), Operation: "add:1"}))
+				r.ok(r.Signal(r.t.Context(), api.SignalRequest{Entity: ref("@counter@" + id), Operation: "add:1"}))
 			})
 		}, func(r *purgeRig) { r.retain(history.Retention{Entities: time.Hour}, "") }, partition.TableInstances, 1},
 	} {
@@ -121,7 +122,7 @@ func TestListerReadsOnlyWhereInstancesMove(t *testing.T) {
 		expect("it stands still", time.Minute, true, 1)
 		r.start("new", name, "x")
 		expect("another one moves", time.Minute, false, 2)
-		r.ok(r.Raise(r.t.Context(), RaiseRequest{Instance: ref("old"), Name: "nudge"}))
+		r.ok(r.Raise(r.t.Context(), api.RaiseRequest{Instance: ref("old"), Name: "nudge"}))
 		expect("it moves again", settleEvery, true, 1)
 		expect("it stands still again", time.Minute, true, 2)
 	})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -73,7 +74,7 @@ func TestDeferredEventsLockOutNoOtherName(t *testing.T) {
 	for i := range r.Untaken {
 		r.Untaken[i].Name = "mail"
 	}
-	if mail, stop := limits.refuseCount(r, 100, history.Untaken{Name: "mail"}), limits.refuseCount(r, 100, history.Untaken{Name: "stop"}); !errors.Is(mail, ErrFull) || stop != nil {
+	if mail, stop := limits.refuseCount(r, 100, history.Untaken{Name: "mail"}), limits.refuseCount(r, 100, history.Untaken{Name: "stop"}); !errors.Is(mail, api.ErrFull) || stop != nil {
 		t.Errorf("a full inbox answers %v for its name, and %v for another", mail, stop)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -20,7 +21,7 @@ import (
 // and nothing of its episode is recorded. Two kinds of senders must not wait for an entity,
 // because that entity may wait for them:
 //   - An operation of an entity. Its code is told which entities are full, and fails; see
-//     [EntityRequest.Full].
+//     [contract.EntityRequest.Full].
 //   - An orchestration in a critical section. It goes on, and fails when the entity has
 //     twice as much as makes it full.
 //
@@ -35,8 +36,8 @@ type backpressure struct {
 	lanes     *lanes
 	parking   *parking
 
-	full  map[InstanceRef]*fullEntity // in all partitions
-	askAt time.Duration               // when to ask next whether they have room, by the loop's uptime
+	full  map[api.InstanceRef]*fullEntity // in all partitions
+	askAt time.Duration                   // when to ask next whether they have room, by the loop's uptime
 }
 
 // noRoomError says that an instance has to wait, because what it sends to is full.
@@ -50,7 +51,7 @@ func (e *noRoomError) Error() string { return e.reason }
 // entityName, laneName and startsName return the names under which instances are parked that
 // wait for an entity, for a lane, or to start detached orchestrations in a partition. The
 // names are stored.
-func entityName(ref InstanceRef) string { return ref.String() }
+func entityName(ref api.InstanceRef) string { return ref.String() }
 
 func laneName(to uint32) string { return fmt.Sprintf("partition %d", to) }
 
@@ -69,7 +70,7 @@ func (bp *backpressure) check(in *loadedInstance, decided []history.Event) error
 		switch body := e.Body.(type) {
 		case *history.EntityOperationSignaled:
 			to = body.Target
-			if err := bp.checkEntity(in, InstanceRef{in.ref.Hub, to}); err != nil {
+			if err := bp.checkEntity(in, api.InstanceRef{Hub: in.ref.Hub, ID: to}); err != nil {
 				return err
 			}
 		case *history.EventSent:
@@ -86,7 +87,7 @@ func (bp *backpressure) check(in *loadedInstance, decided []history.Event) error
 		default:
 			continue
 		}
-		if err := bp.checkLane(bp.partitionOf(InstanceRef{in.ref.Hub, to}), detached); err != nil {
+		if err := bp.checkLane(bp.partitionOf(api.InstanceRef{Hub: in.ref.Hub, ID: to}), detached); err != nil {
 			return err
 		}
 	}
@@ -94,7 +95,7 @@ func (bp *backpressure) check(in *loadedInstance, decided []history.Event) error
 }
 
 // checkEntity reports why an instance cannot signal an entity now.
-func (bp *backpressure) checkEntity(in *loadedInstance, target InstanceRef) error {
+func (bp *backpressure) checkEntity(in *loadedInstance, target api.InstanceRef) error {
 	full := bp.full[target]
 	switch {
 	case full == nil || in.entity != nil: // the operations of an entity were told; see above
@@ -121,7 +122,7 @@ func (bp *backpressure) checkLane(to uint32, detached bool) error {
 }
 
 // partitionOf returns the partition of an instance.
-func (bp *backpressure) partitionOf(ref InstanceRef) uint32 {
+func (bp *backpressure) partitionOf(ref api.InstanceRef) uint32 {
 	if bp.cfg.PartitionOf == nil {
 		return bp.cfg.Partition
 	}

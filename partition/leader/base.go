@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/background"
 	"github.com/reprise-run/reprise/internal/freeze"
@@ -96,7 +97,7 @@ func newBase(cfg Config) *base {
 func (b *base) readFailed(err error) error {
 	b.unreadable.CompareAndSwap(nil, &err)
 	b.inputs.wake()
-	return fmt.Errorf("%w: %w", ErrNotLeading, err)
+	return fmt.Errorf("%w: %w", api.ErrNotLeading, err)
 }
 
 // failure returns the error that must end the leadership, or nil.
@@ -120,7 +121,7 @@ func (b *base) tick() {
 // node still led the partition after the request had arrived.
 
 // answer answers the caller of a request.
-func (b *base) answer(to *request, a StartAnswer, err error) {
+func (b *base) answer(to *request, a api.StartAnswer, err error) {
 	e := b.state.open
 	e.needed = true
 	e.answers = append(e.answers, answer{to, outcome{answer: a, err: err}})
@@ -128,7 +129,7 @@ func (b *base) answer(to *request, a StartAnswer, err error) {
 
 // answerUpdate answers the caller of an update. If reply is nil, the caller goes on waiting for
 // the reply; see [base.tellReply].
-func (b *base) answerUpdate(to *request, reply *UpdateReply) {
+func (b *base) answerUpdate(to *request, reply *api.UpdateReply) {
 	e := b.state.open
 	e.needed = true
 	e.answers = append(e.answers, answer{to, outcome{reply: reply}})
@@ -138,7 +139,7 @@ func (b *base) answerUpdate(to *request, reply *UpdateReply) {
 func (b *base) tellReply(in *loadedInstance, u *history.UpdateCompleted, refused bool) {
 	e := b.state.open
 	e.needed = true
-	e.updateReplies = append(e.updateReplies, updateReply{in.ref, u.Request, UpdateReply{Result: u.Result, Failure: u.Failure, Refused: refused}})
+	e.updateReplies = append(e.updateReplies, updateReply{in.ref, u.Request, api.UpdateReply{Result: u.Result, Failure: u.Failure, Refused: refused}})
 }
 
 // refuseResult tells a node that a result is stale.
@@ -146,7 +147,7 @@ func (b *base) refuseResult(recorded func(error)) {
 	b.stats.StaleResults++
 	e := b.state.open
 	e.needed = true
-	e.recorded = append(e.recorded, resultNotice{recorded, ErrStale})
+	e.recorded = append(e.recorded, resultNotice{recorded, api.ErrStale})
 }
 
 // countTurn counts a turn in the open entry.

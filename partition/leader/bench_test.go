@@ -7,18 +7,20 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // instantExecutor runs five activities one after the other. It needs no replay.
 type instantExecutor struct{}
 
-func (instantExecutor) Forget(ExecutionKey)        {}
-func (instantExecutor) ForgetEpoch(uint32, uint64) {}
-func (instantExecutor) Query(context.Context, Inquiry) (QueryAnswer, error) {
-	return QueryAnswer{}, ErrNoHandler
+func (instantExecutor) Forget(contract.ExecutionKey) {}
+func (instantExecutor) ForgetEpoch(uint32, uint64)   {}
+func (instantExecutor) Query(context.Context, contract.Inquiry) (api.QueryAnswer, error) {
+	return api.QueryAnswer{}, contract.ErrNoHandler
 }
-func (instantExecutor) Episode(_ context.Context, req EpisodeRequest) (history.Episode, error) {
+func (instantExecutor) Episode(_ context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	var body history.Body = &history.TaskScheduled{Name: "step", Input: history.Payload(`{"some":"input of about a hundred bytes, as the workloads have it, in JSON as always"}`)}
 	if req.Episodes == 5 {
 		body = &history.ExecutionCompleted{Status: history.Completed, Result: history.Payload("done")}
@@ -33,16 +35,16 @@ func (n *instantNodes) HasRoom(history.Work, *history.TaskOptions, int) bool { r
 
 func (n *instantNodes) Obstacle(history.Work, *history.TaskOptions) error { return nil }
 
-func (n *instantNodes) Dispatch(task ActivityTask) bool {
-	n.leader.Complete(ActivityResult{Attempt: task.Attempt, Result: history.Payload(`{"some":"result of about a hundred bytes, as the workloads have it"}`)}, func(error) {})
+func (n *instantNodes) Dispatch(task contract.ActivityTask) bool {
+	n.leader.Complete(contract.ActivityResult{Attempt: task.Attempt, Result: history.Payload(`{"some":"result of about a hundred bytes, as the workloads have it"}`)}, func(error) {})
 	return true
 }
 func (n *instantNodes) Overdue(string) int { return 0 }
 
-func (n *instantNodes) Node(AttemptID) string { return "" }
+func (n *instantNodes) Node(contract.AttemptID) string { return "" }
 
-func (n *instantNodes) Cancel(AttemptID, string) {}
-func (n *instantNodes) Survey(context.Context, uint32, uint64) []AttemptID {
+func (n *instantNodes) Cancel(contract.AttemptID, string) {}
+func (n *instantNodes) Survey(context.Context, uint32, uint64) []contract.AttemptID {
 	return nil
 }
 
@@ -68,11 +70,11 @@ func BenchmarkTurns(b *testing.B) {
 					return
 				}
 				at := ref(fmt.Sprint("instance-", n))
-				if _, err := l.Start(ctx, StartRequest{Instance: at, Name: "seq", Execution: "0123456789abcdef0123456789abcdef"}); err != nil {
+				if _, err := l.Start(ctx, api.StartRequest{Instance: at, Name: "seq", Execution: "0123456789abcdef0123456789abcdef"}); err != nil {
 					b.Error(err)
 					return
 				}
-				if _, err := l.Wait(ctx, WaitRequest{Instance: at, Ended: true, Payloads: true}); err != nil {
+				if _, err := l.Wait(ctx, api.WaitRequest{Instance: at, Ended: true, Payloads: true}); err != nil {
 					b.Error(err)
 					return
 				}
@@ -100,12 +102,12 @@ type countingExecutor struct {
 	done  map[history.InstanceID]int
 }
 
-func (*countingExecutor) Forget(ExecutionKey)        {}
-func (*countingExecutor) ForgetEpoch(uint32, uint64) {}
-func (*countingExecutor) Query(context.Context, Inquiry) (QueryAnswer, error) {
-	return QueryAnswer{}, ErrNoHandler
+func (*countingExecutor) Forget(contract.ExecutionKey) {}
+func (*countingExecutor) ForgetEpoch(uint32, uint64)   {}
+func (*countingExecutor) Query(context.Context, contract.Inquiry) (api.QueryAnswer, error) {
+	return api.QueryAnswer{}, contract.ErrNoHandler
 }
-func (x *countingExecutor) Episode(_ context.Context, req EpisodeRequest) (history.Episode, error) {
+func (x *countingExecutor) Episode(_ context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	var ep history.Episode
 	if req.Episodes == 0 {
 		for id := range x.tasks {
@@ -136,13 +138,13 @@ func (n *smallNodes) HasRoom(history.Work, *history.TaskOptions, int) bool { ret
 
 func (n *smallNodes) Obstacle(history.Work, *history.TaskOptions) error { return nil }
 
-func (n *smallNodes) Dispatch(task ActivityTask) bool {
+func (n *smallNodes) Dispatch(task contract.ActivityTask) bool {
 	select {
 	case n.room <- struct{}{}:
 	default:
 		return false
 	}
-	n.leader.Complete(ActivityResult{Attempt: task.Attempt, Result: history.Payload(`{"some":"result"}`)}, func(error) {
+	n.leader.Complete(contract.ActivityResult{Attempt: task.Attempt, Result: history.Payload(`{"some":"result"}`)}, func(error) {
 		<-n.room
 		n.leader.CapacityFreed()
 	})
@@ -166,10 +168,10 @@ func BenchmarkFanOut(b *testing.B) {
 			for b.Loop() {
 				n++
 				at := ref(fmt.Sprint("instance-", n))
-				if _, err := l.Start(ctx, StartRequest{Instance: at, Name: "fan", Execution: "0123456789abcdef0123456789abcdef"}); err != nil {
+				if _, err := l.Start(ctx, api.StartRequest{Instance: at, Name: "fan", Execution: "0123456789abcdef0123456789abcdef"}); err != nil {
 					b.Fatal(err)
 				}
-				if _, err := l.Wait(ctx, WaitRequest{Instance: at, Ended: true}); err != nil {
+				if _, err := l.Wait(ctx, api.WaitRequest{Instance: at, Ended: true}); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -3,6 +3,7 @@ package leader
 import (
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/background"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -21,7 +22,7 @@ func (q bulkPurge) handle(l *loop) error {
 	b := &l.bulkPurges
 	switch n := len(b.waiting) + b.pending; {
 	case n >= 4*maxPurgeBatch:
-		q.done <- outcome{err: ErrOverloaded}
+		q.done <- outcome{err: api.ErrOverloaded}
 		return nil
 	case n == 0:
 		b.pacer.Trim(purgedAtOnce)

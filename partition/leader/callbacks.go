@@ -3,6 +3,8 @@ package leader
 import (
 	"container/list"
 	"sync"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // callbacks are the functions of other leaders and nodes that wait for an answer without a time limit. Each
@@ -10,7 +12,7 @@ import (
 // for concurrent use.
 type callbacks struct {
 	mu   sync.Mutex // protects open, and the values of its elements
-	open list.List  // of func(), which answers with [ErrNotLeading]
+	open list.List  // of func(), which answers with [api.ErrNotLeading]
 }
 
 // add notes a callback that waits. Whoever wants to answer it must first get true from [callbacks.take].
@@ -47,7 +49,7 @@ func (c *callbacks) failAll() {
 func once[T any](c *callbacks, done func(T, error)) func(T, error) {
 	e := c.add(func() {
 		var nothing T
-		done(nothing, ErrNotLeading)
+		done(nothing, api.ErrNotLeading)
 	})
 	return func(answer T, err error) {
 		if c.take(e) {
@@ -58,7 +60,7 @@ func once[T any](c *callbacks, done func(T, error)) func(T, error) {
 
 // onceWithoutAnswer is [once] for a callback that takes only an error.
 func onceWithoutAnswer(c *callbacks, done func(error)) func(error) {
-	e := c.add(func() { done(ErrNotLeading) })
+	e := c.add(func() { done(api.ErrNotLeading) })
 	return func(err error) {
 		if c.take(e) {
 			done(err)

@@ -5,25 +5,26 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
 // Cancel asks the orchestrator of an instance to end. It returns when the request is committed. It
-// works even if too many events wait for the instance. Errors: [ErrNotFound], and those of all
+// works even if too many events wait for the instance. Errors: [api.ErrNotFound], and those of all
 // requests.
-func (l *Leader) Cancel(ctx context.Context, req CancelRequest) error {
+func (l *Leader) Cancel(ctx context.Context, req api.CancelRequest) error {
 	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*cancelCommand)(&req)})
 }
 
-type cancelCommand CancelRequest
+type cancelCommand api.CancelRequest
 
 func (r *cancelCommand) do(l *loop, q *request, in *loadedInstance) error {
 	switch {
 	case in.record == nil:
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	case in.record.Status.Ended():
-		l.answers.conclude(q, StartAnswer{}, nil)
+		l.answers.conclude(q, api.StartAnswer{}, nil)
 		return nil
 	}
 	return l.delivery.postCancel(in, l.answers.newMessage(q, &history.ExecutionCancelRequested{Reason: r.Reason}))

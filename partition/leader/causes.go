@@ -6,7 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -15,7 +17,7 @@ import (
 const maxCauses = 20
 
 // addCauses adds why an instance stands still.
-func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
+func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *partition.Record, in *api.Instance) error {
 	if rec.Status.Ended() {
 		return nil
 	}
@@ -92,11 +94,11 @@ func (rd *readers) entityCauses(addr partition.Address, rec *partition.Record) [
 
 // addSlowRun adds a job that runs for long, or waits for its memory.
 func (rd *readers) addSlowRun(cs *causes) {
-	if since, ok := rd.memoryWaits.Load(InstanceRef{cs.addr.Hub, cs.addr.ID}); ok {
+	if since, ok := rd.memoryWaits.Load(api.InstanceRef{Hub: cs.addr.Hub, ID: cs.addr.ID}); ok {
 		const reason = "other instances use what its leader's node has for replays and large messages"
 		cs.add(history.Cause{Kind: history.WaitsForCapacity, State: history.MemoryBusy, Since: since.(time.Time), Reason: reason})
 	}
-	if began, ok := rd.slowRuns.Load(InstanceRef{cs.addr.Hub, cs.addr.ID}); ok {
+	if began, ok := rd.slowRuns.Load(api.InstanceRef{Hub: cs.addr.Hub, ID: cs.addr.ID}); ok {
 		cs.add(history.Cause{Kind: history.WaitsForTurn, Began: began.(time.Time)})
 	}
 }
@@ -227,7 +229,7 @@ func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a 
 	}
 	c.Overdue = rd.cfg.Dispatcher.Overdue(a.Name)
 	c.Until = a.NextAttempt
-	id := AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: *c.Task}
+	id := contract.AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: *c.Task}
 	if run, ok := rd.attempts.find(id); ok {
 		id.Fence = run.fence
 		if c.Node = rd.cfg.Dispatcher.Node(id); c.Node != "" { // otherwise it is offered, and may be refused

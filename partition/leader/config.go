@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/background"
 	"github.com/reprise-run/reprise/internal/contract"
@@ -31,19 +32,19 @@ type Config struct {
 	// from any goroutine, with an element for each ID. A node that is alive and does not answer may run all of them.
 	// So may the processes of which only a node that has just gone knew. It also tells of hosts that have gone silent.
 	// It may be nil. Then each grace takes its full time.
-	TraceFunctions func(activities []AttemptID, done func([]FunctionTrace))
+	TraceFunctions func(activities []contract.AttemptID, done func([]FunctionTrace))
 	// AskToEnd cancels the context of an attempt whose result is still wanted. It does not block. It may be nil; then
 	// the function hears nothing before its grace is over.
-	AskToEnd func(attempt AttemptID, reason string)
+	AskToEnd func(attempt contract.AttemptID, reason string)
 	// Keeper returns the process of the Go worker that keeps an execution, and the mark of its copy. The process is empty
 	// if there is none that runs early episodes. It does not block, and may be nil.
-	Keeper func(ExecutionKey) (process string, mark uint64)
+	Keeper func(contract.ExecutionKey) (process string, mark uint64)
 	// NeedsCaller reports whether the dispatcher needs [history.TaskOptions].Caller for an activity. It does not block, and may be nil.
 	NeedsCaller func(hub history.TaskHub, activity string) bool
 	// RunsInGo reports whether a node or a Go worker runs an attempt. It does not block, and may be nil.
-	RunsInGo func(AttemptID) bool
+	RunsInGo func(contract.AttemptID) bool
 	// TurnRunsOn makes TraceFunctions find an instance that has ended during a turn, until returned is called. It may be nil.
-	TurnRunsOn func(InstanceRef) (returned func())
+	TurnRunsOn func(api.InstanceRef) (returned func())
 	// Warden finds activities that end their process. Nil: lost attempts are repeated without end.
 	Warden suspicion.Warden
 	// Dev is set if code may stand at a breakpoint. Then no instance is parked because code does not yield.
@@ -52,7 +53,7 @@ type Config struct {
 	Workers Workers
 	// StartEpisode starts an episode on a worker without blocking, and calls done once, possibly before it returns.
 	// If it returns false, it has done nothing, and a goroutine asks the Executor. It may be nil.
-	StartEpisode func(ctx context.Context, req EpisodeRequest, done func(history.Episode, error)) bool
+	StartEpisode func(ctx context.Context, req contract.EpisodeRequest, done func(history.Episode, error)) bool
 	// PartitionOf returns the partition of a slot, or 0 while that is not known. Nil: all slots
 	// belong to this partition.
 	PartitionOf func(history.Slot) uint32
@@ -97,7 +98,7 @@ type Config struct {
 	ShortestEntityStay func() time.Duration
 	// Archive writes ended instances to a directory before they are purged. They must be on the disk when
 	// it returns nil. It runs outside of the loop. It may be nil if no task hub has an archive.
-	Archive func(ctx context.Context, dir string, instances []InstanceRef) error
+	Archive func(ctx context.Context, dir string, instances []api.InstanceRef) error
 	// LastResults returns those of the runs that retention must spare, or about which it cannot find that out. It runs
 	// outside of the loop, and may be nil.
 	LastResults func(context.Context, history.TaskHub, []contract.CompletedRun) map[history.InstanceID]bool
@@ -167,7 +168,7 @@ type Ended struct {
 // Limits bound what a leader holds and does at a time. A field that is 0 takes its default.
 type Limits struct {
 	// Requests is how many requests may wait for the loop. Another one fails with
-	// [ErrOverloaded]. Default 8192.
+	// [api.ErrOverloaded]. Default 8192.
 	Requests int
 	// Results is how many results of activities may wait for the loop. Default 65536.
 	Results int
@@ -184,16 +185,16 @@ type Limits struct {
 	// task hub gets half of that at most; its other instances wait in the state. Default 8192.
 	Runnable int
 	// Backlog is how long a new instance may be expected to wait for its turn, behind others with its
-	// name in its task hub. Beyond that, starts from clients fail with an [OverloadError]. Default 2 s.
+	// name in its task hub. Beyond that, starts from clients fail with an [api.OverloadError]. Default 2 s.
 	Backlog time.Duration
 	// Events is how many external events may wait for an instance, and how many operations for
-	// an entity. Another one from a client fails with [ErrFull]. Default 10,000.
+	// an entity. Another one from a client fails with [api.ErrFull]. Default 10,000.
 	Events int
 	// EventBytes is how much payload may wait for an entity before operations from clients fail
-	// with [ErrFull]. Default 16 MiB.
+	// with [api.ErrFull]. Default 16 MiB.
 	EventBytes int
 	// UntakenBytes is how much payload may wait for an orchestration. An event or an update from a client that
-	// exceeds it fails with [ErrFull], unless it is small. Default 64 MiB.
+	// exceeds it fails with [api.ErrFull], unless it is small. Default 64 MiB.
 	UntakenBytes int
 	// FullEvents is how many external events may wait for an instance if other instances sent
 	// them, because these are never refused; another one ends it. It is also how many operations

@@ -7,7 +7,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // Log is the partition's replicated log during one leadership. The leadership begins when
@@ -45,19 +47,19 @@ type Executor interface {
 	// the user's code takes. An orchestrator that fails or panics is not an error: its
 	// episode ends with an ExecutionCompleted that has a failure.
 	//
-	// [ErrUnbound], [ErrNoLocal], [ErrNoMemory] and *[history.NondeterminismError] park the instance.
+	// [contract.ErrUnbound], [contract.ErrNoLocal], [contract.ErrNoMemory] and *[history.NondeterminismError] park the instance.
 	// After an error with a method MaxMessages() int, the leader asks again at once, with at most so
 	// many messages. After any other error, it asks again later.
-	Episode(ctx context.Context, req EpisodeRequest) (history.Episode, error)
+	Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error)
 	// Query asks an execution a question and changes nothing. The execution may have ended,
 	// and it runs no episode meanwhile. It answers from exactly the recorded episodes.
 	// Query returns when ctx is done, or after a time limit of the executor, even if the
 	// user's code does not return.
 	//
-	// Errors: [ErrUnbound], [ErrNoHandler], *[history.NondeterminismError], others.
-	Query(ctx context.Context, q Inquiry) (QueryAnswer, error)
+	// Errors: [contract.ErrUnbound], [contract.ErrNoHandler], *[history.NondeterminismError], others.
+	Query(ctx context.Context, q contract.Inquiry) (api.QueryAnswer, error)
 	// Forget drops the kept execution, if there is one. It does not block.
-	Forget(key ExecutionKey)
+	Forget(key contract.ExecutionKey)
 	// ForgetEpoch drops every kept execution of a leadership. It does not block.
 	ForgetEpoch(partition uint32, epoch uint64)
 }
@@ -87,9 +89,9 @@ type Workers interface {
 type EntityExecutor interface {
 	// Operations runs the operations one after the other and returns their results. An
 	// operation that fails has a result, too: it changes no state and sends
-	// nothing. [ErrUnbound] and [ErrPanicked] park the entity. After any other error, the leader asks again
+	// nothing. [contract.ErrUnbound] and [contract.ErrPanicked] park the entity. After any other error, the leader asks again
 	// later.
-	Operations(ctx context.Context, req EntityRequest) (history.Batch, error)
+	Operations(ctx context.Context, req contract.EntityRequest) (history.Batch, error)
 }
 
 // Dispatcher brings attempts of activities to nodes that have the function. It is safe for
@@ -98,7 +100,7 @@ type Dispatcher interface {
 	// Dispatch takes an attempt. It returns false if no node has room for the activity or
 	// no node binds it; then the dispatcher calls [Leader.CapacityFreed] later. It does not
 	// block.
-	Dispatch(task ActivityTask) bool
+	Dispatch(task contract.ActivityTask) bool
 	// HasRoom reports whether Dispatch would take so many attempts of an activity, with these options, now.
 	// If not, the dispatcher calls [Leader.CapacityFreed] later. It does not block.
 	HasRoom(activity history.Work, options *history.TaskOptions, attempts int) bool
@@ -110,15 +112,15 @@ type Dispatcher interface {
 	// towards its limits, as far as this node knows. It does not block.
 	Overdue(name string) int
 	// Node returns the name of the node that has taken the attempt. Empty: none has. It does not block.
-	Node(attempt AttemptID) string
+	Node(attempt contract.AttemptID) string
 	// Cancel tells the node that runs the attempt that its result is not needed, and why.
 	// The reason may be empty. It does not block.
-	Cancel(attempt AttemptID, reason string)
+	Cancel(attempt contract.AttemptID, reason string)
 	// Survey asks every node which attempts of the partition it runs, or holds the result
 	// of. It returns when every node has answered or was declared dead, after 5 s at most.
 	// From then on, these nodes refuse work of lower epochs and send their results to this
 	// leader.
-	Survey(ctx context.Context, partition uint32, epoch uint64) []AttemptID
+	Survey(ctx context.Context, partition uint32, epoch uint64) []contract.AttemptID
 }
 
 // ErrNoNode says that no node runs an activity, no matter how much room there is.
@@ -155,7 +157,7 @@ type LaneRun struct {
 	Cut      uint64   // the sender's cut number
 	// Asked lists entities of the receiver; the sender wants to know which of them are
 	// still full. Such a run has no messages and is answered at once.
-	Asked []InstanceRef `msgpack:",omitempty"`
+	Asked []api.InstanceRef `msgpack:",omitempty"`
 }
 
 // LaneAnswer says how far the receiver has recorded a lane.
@@ -169,7 +171,7 @@ type LaneAnswer struct {
 
 // FullEntity is an entity whose inbox is full.
 type FullEntity struct {
-	Entity  InstanceRef
+	Entity  api.InstanceRef
 	Waiting int64 // operations that wait for it
 	Bytes   int64 `msgpack:",omitempty"` // their payload
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
@@ -81,7 +82,7 @@ func TestCountsOfAnOlderVersion(t *testing.T) {
 		s := newStory(t)
 		defer s.close()
 		start := func(id string) {
-			req := StartRequest{Instance: ref(id), Name: "echo", Execution: history.ExecutionID("x-" + id), ScheduledStart: time.Now().Add(time.Hour)}
+			req := api.StartRequest{Instance: ref(id), Name: "echo", Execution: history.ExecutionID("x-" + id), ScheduledStart: time.Now().Add(time.Hour)}
 			if _, err := s.leader.Start(context.Background(), req); err != nil {
 				t.Fatal(err)
 			}

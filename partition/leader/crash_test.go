@@ -8,7 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -59,7 +61,7 @@ func crashAfter(t *testing.T, entries int) (crashed bool) {
 	acked := make(map[string]bool)
 	done := make(chan string, len(crashScenario))
 	for _, w := range crashScenario {
-		req := StartRequest{Instance: ref(w.id), Name: w.name, Execution: history.ExecutionID("x-" + w.id)}
+		req := api.StartRequest{Instance: ref(w.id), Name: w.name, Execution: history.ExecutionID("x-" + w.id)}
 		if w.name == "big" {
 			req.Input = make(history.Payload, 400_000)
 		}
@@ -81,7 +83,7 @@ func crashAfter(t *testing.T, entries int) (crashed bool) {
 				if task.Attempt.Instance == "e" && task.Attempt.TaskID == 0 {
 					continue // the timer is to win
 				}
-				r := ActivityResult{Attempt: task.Attempt, Result: history.Payload("r")}
+				r := contract.ActivityResult{Attempt: task.Attempt, Result: history.Payload("r")}
 				if task.Name == "flaky" && !failed[task.Key] {
 					failed[task.Key] = true
 					r.Result, r.Failure = nil, &history.Failure{Message: "once"}
@@ -110,8 +112,8 @@ func crashAfter(t *testing.T, entries int) (crashed bool) {
 	s.lead()
 	rounds(16)
 	for _, w := range crashScenario {
-		in, err := s.leader.Status(t.Context(), StatusRequest{Instance: ref(w.id), Payloads: true})
-		if errors.Is(err, ErrNotFound) && !acked[w.id] {
+		in, err := s.leader.Status(t.Context(), api.StatusRequest{Instance: ref(w.id), Payloads: true})
+		if errors.Is(err, api.ErrNotFound) && !acked[w.id] {
 			continue
 		}
 		if got := fmt.Sprintf("%s %s %v", in.Status, in.Output, err); got != "Completed "+w.want+" <nil>" {
@@ -119,7 +121,7 @@ func crashAfter(t *testing.T, entries int) (crashed bool) {
 		}
 	}
 	for _, id := range []string{"@acct@a", "@acct@b"} {
-		e, err := s.leader.Entity(t.Context(), EntityStatusRequest{Entity: ref(id)})
+		e, err := s.leader.Entity(t.Context(), api.EntityStatusRequest{Entity: ref(id)})
 		if err != nil || e.LockedBy != "" || e.Backlog > 0 || acked["m"] && !e.Exists {
 			t.Errorf("entity %s in the end: %+v %v", id, e, err)
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // A backup needs one consistent state of all partitions, although each has its own log. So the
@@ -62,7 +64,7 @@ func (r *cutRequest) handle(l *loop) error {
 	return nil
 }
 
-func (r *cutRequest) fail() { r.done <- cutAnswer{err: ErrNotLeading} }
+func (r *cutRequest) fail() { r.done <- cutAnswer{err: api.ErrNotLeading} }
 
 // mustCut reports whether the partition has to take part in a cut before it handles an input. Then
 // the input comes again after that.

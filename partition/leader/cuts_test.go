@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // What comes while the partition takes part in a cut is handled right after that, also if nothing
@@ -19,7 +21,7 @@ func TestInputsDuringCut(t *testing.T) {
 		synctest.Wait()
 		started := make(chan error, 1)
 		go func() {
-			_, err := s.leader.Start(context.Background(), StartRequest{Instance: ref("a"), Name: "echo", Execution: "x-a"})
+			_, err := s.leader.Start(context.Background(), api.StartRequest{Instance: ref("a"), Name: "echo", Execution: "x-a"})
 			started <- err
 		}()
 		synctest.Wait()

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -32,7 +33,7 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 	} else if ok && (body.For != "" || body.Op == history.QueueProbe) {
 		return dl.passOn(sent, *body, m)
 	}
-	in, err := dl.instances.load(InstanceRef{sent.Hub, sent.To})
+	in, err := dl.instances.load(api.InstanceRef{Hub: sent.Hub, ID: sent.To})
 	if err != nil {
 		return err
 	}

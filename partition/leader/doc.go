@@ -21,7 +21,7 @@
 //
 // Package internal/state reads and caches the rows. The rest is here:
 //
-//   - What a node sees: leader.go, config.go, contracts.go, errors.go, aliases.go
+//   - What a node sees: leader.go, config.go, contracts.go, errors.go
 //   - The loop: loop.go, chores.go, base.go, inputs.go, callbacks.go, misfit.go
 //   - Entries of the log: store.go, entry.go, gather.go, gatherworkers.go, propose.go, release.go, tempo.go,
 //     oversized.go

@@ -31,7 +31,7 @@ type earlyEpisode struct {
 }
 
 // invite names the worker that keeps the execution of a task, and invites it to the next episode if that is worth a try.
-func (ac *activities) invite(a *attempt, task *ActivityTask) error {
+func (ac *activities) invite(a *attempt, task *contract.ActivityTask) error {
 	in := a.instance
 	// An attempt that may run only once must not wait for an episode. Nor must a repeated one, whose process the episode
 	// may have ended.

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // A node keeps a result until it hears what became of it. So the leader must answer every result
@@ -32,7 +35,7 @@ func TestResultsAreAnsweredAtTheEnd(t *testing.T) {
 				s.log.hold(true)
 				for range maxInFlight + 1 {
 					go func() {
-						_, _ = s.leader.Start(context.Background(), StartRequest{Instance: ref("b"), Name: "echo", Execution: "x-b"})
+						_, _ = s.leader.Start(context.Background(), api.StartRequest{Instance: ref("b"), Name: "echo", Execution: "x-b"})
 					}()
 					synctest.Wait()
 				}
@@ -52,14 +55,14 @@ func TestResultsAreAnsweredAtTheEnd(t *testing.T) {
 				s.limits.EntryBytes = 1
 				defer s.close()
 				s.lead()
-				if _, err := s.leader.Start(context.Background(), StartRequest{Instance: ref("a"), Name: "fan:8", Execution: "x-a"}); err != nil {
+				if _, err := s.leader.Start(context.Background(), api.StartRequest{Instance: ref("a"), Name: "fan:8", Execution: "x-a"}); err != nil {
 					t.Fatal(err)
 				}
 				synctest.Wait()
 				c.prepare(s)
 				answers := make(chan error, 4*tasks) // room for wrong ones
-				complete := func(id AttemptID) {
-					s.leader.Complete(ActivityResult{Attempt: id, Result: []byte("1")}, func(err error) { answers <- err })
+				complete := func(id contract.AttemptID) {
+					s.leader.Complete(contract.ActivityResult{Attempt: id, Result: []byte("1")}, func(err error) { answers <- err })
 				}
 				for _, task := range s.nodes.given {
 					stale := task.Attempt
@@ -74,7 +77,7 @@ func TestResultsAreAnsweredAtTheEnd(t *testing.T) {
 					t.Fatalf("%d of %d results were answered, want all", len(answers), 2*len(s.nodes.given))
 				}
 				for range 2 * tasks {
-					if err := <-answers; !errors.Is(err, ErrNotLeading) {
+					if err := <-answers; !errors.Is(err, api.ErrNotLeading) {
 						t.Errorf("a result was answered with %v, want ErrNotLeading", err)
 					}
 				}
@@ -98,7 +101,7 @@ func TestEndedOrchestrationsLeaveMemory(t *testing.T) {
 		defer s.close()
 		s.lead()
 		for id, name := range map[string]string{"done": "echo", "waiting": "listen:1"} {
-			if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref(id), Name: name, Execution: "x"}); err != nil {
+			if _, err := s.leader.Start(t.Context(), api.StartRequest{Instance: ref(id), Name: name, Execution: "x"}); err != nil {
 				t.Fatal(err)
 			}
 		}

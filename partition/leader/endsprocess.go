@@ -3,7 +3,9 @@ package leader
 import (
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -41,7 +43,7 @@ func (ep *episodes) awaitCommit(in *loadedInstance) bool {
 	return true
 }
 
-// hold parks an instance whose job got an [ErrEndsProcess].
+// hold parks an instance whose job got an [contract.ErrEndsProcess].
 func (pk *parking) hold(j *job) error {
 	in, text := j.instance, reason.EndsProcess.Unwrapped(j.err.Error())
 	p := parkedFor(in, partition.Stuck, reason.EndsProcess.With(), text)
@@ -64,12 +66,12 @@ func (pk *parking) scanHeld() {
 // operation panics, or no code runs it. The state stays. Only a held one may have acted outside.
 func (r *resolveCommand) resolveOperation(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	}
 	hasBegun := in.record.Parked.MayEndProcess()
 	if p := in.record.Parked; !hasBegun && p.Cause != partition.Unbound && p.Cause != partition.OperationUnbound && p.Cause != partition.Panicked {
-		l.answers.conclude(q, StartAnswer{}, notHeld)
+		l.answers.conclude(q, api.StartAnswer{}, notHeld)
 		return nil
 	}
 	if j := in.job; j != nil { // a try; its result is ignored
@@ -86,13 +88,13 @@ func (r *resolveCommand) resolveOperation(l *loop, q *request, in *loadedInstanc
 	j := &job{instance: in, began: l.now, messages: in.entity.takeOperations(in.record, 1)}
 	if len(j.messages) == 0 {
 		l.instances.requestTurn(in)
-		l.answers.conclude(q, StartAnswer{}, notHeld)
+		l.answers.conclude(q, api.StartAnswer{}, notHeld)
 		return nil
 	}
 	if err := l.instances.restorePayloads(in, j.messages); err != nil {
 		return err
 	}
-	j.entity = &EntityRequest{State: state, Operations: []history.Event{j.messages[0].Event}}
+	j.entity = &contract.EntityRequest{State: state, Operations: []history.Event{j.messages[0].Event}}
 	l.tracer.traceOperations(j.entity.Operations)
 	if r.Failure != nil {
 		f := *r.Failure.Bounded()
@@ -101,7 +103,7 @@ func (r *resolveCommand) resolveOperation(l *loop, q *request, in *loadedInstanc
 	} else {
 		j.batch = history.Batch{State: state, Results: []history.OperationResult{{Result: r.Result}}}
 	}
-	l.answers.conclude(q, StartAnswer{}, nil) // first: the answer must be in the entry of the run
+	l.answers.conclude(q, api.StartAnswer{}, nil) // first: the answer must be in the entry of the run
 	return l.entities.recordRun(in, j)
 }
 

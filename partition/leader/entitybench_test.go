@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // BenchmarkSignals sends operations of clients to a thousand entities, through a
@@ -27,7 +29,7 @@ func BenchmarkSignals(b *testing.B) {
 				if n > int64(b.N) {
 					return
 				}
-				if err := l.Signal(ctx, SignalRequest{Entity: ref(fmt.Sprintf("@counter@%d", n%1000)), Operation: "add:1"}); err != nil {
+				if err := l.Signal(ctx, api.SignalRequest{Entity: ref(fmt.Sprintf("@counter@%d", n%1000)), Operation: "add:1"}); err != nil {
 					b.Error(err)
 					return
 				}

@@ -4,19 +4,20 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Call sends an operation to an entity and waits for its outcome. The operation stands in the same queue as signals.
 // The leader remembers its reply as that of an update: the same request again gets the same reply. If ctx is done
-// first, the operation still runs. Errors: [ErrFull], and those of all requests.
-func (l *Leader) Call(ctx context.Context, req CallRequest) (history.OperationResult, error) {
+// first, the operation still runs. Errors: [api.ErrFull], and those of all requests.
+func (l *Leader) Call(ctx context.Context, req api.CallRequest) (history.OperationResult, error) {
 	if err := validateOperation(req.Entity, req.Identity, req.Operation, req.Input); err != nil {
 		return history.OperationResult{}, err
 	}
 	if err := validateText(req.Identity.ID); err != nil || req.Identity.ID == "" {
-		return history.OperationResult{}, fmt.Errorf("%w: a call needs a valid request ID; %q is not one", ErrInvalid, req.Identity.ID)
+		return history.OperationResult{}, fmt.Errorf("%w: a call needs a valid request ID; %q is not one", api.ErrInvalid, req.Identity.ID)
 	}
 	if req.MessageID != "" {
 		var err error
@@ -26,13 +27,13 @@ func (l *Leader) Call(ctx context.Context, req CallRequest) (history.OperationRe
 	}
 	req.Trace = req.Trace.Clean()
 	rd := &l.loop.readers
-	w := &replyWaiter{ref: req.Entity, request: req.Identity.ID, name: req.Operation, told: make(chan UpdateReply, 1)}
+	w := &replyWaiter{ref: req.Entity, request: req.Identity.ID, name: req.Operation, told: make(chan api.UpdateReply, 1)}
 	if err := rd.replies.add(w); err != nil {
 		return history.OperationResult{}, err
 	}
 	defer rd.replies.remove(w)
 	o, err := l.await(ctx, &request{instance: req.Entity, identity: req.Identity, command: (*callCommand)(&req), waiter: w})
-	var reply UpdateReply
+	var reply api.UpdateReply
 	switch {
 	case err != nil:
 	case o.reply != nil:
@@ -43,7 +44,7 @@ func (l *Leader) Call(ctx context.Context, req CallRequest) (history.OperationRe
 	return history.OperationResult{Result: reply.Result, Failure: reply.Failure, FreesID: reply.Refused && req.MessageID != ""}, err
 }
 
-type callCommand CallRequest
+type callCommand api.CallRequest
 
 // known answers a call that came before. It returns false for a new one.
 func (r *callCommand) known(l *loop, q *request, in *loadedInstance) (bool, error) {
@@ -58,7 +59,7 @@ func (r *callCommand) known(l *loop, q *request, in *loadedInstance) (bool, erro
 // answerAgain answers a call with what is remembered of it.
 func (r *callCommand) answerAgain(l *loop, q *request, u *partition.Update) {
 	if u.Done {
-		l.answerUpdate(q, &UpdateReply{Result: u.Result, Failure: u.Failure, Refused: u.Refused})
+		l.answerUpdate(q, &api.UpdateReply{Result: u.Result, Failure: u.Failure, Refused: u.Refused})
 	} else {
 		l.answerUpdate(q, nil)
 	}

@@ -5,11 +5,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
 func (s *story) callEntity(c storyCommand) {
-	req, ctx := CallRequest{Entity: ref(c.arg(0)), Operation: c.arg(1), Identity: s.identity(c.t, c.opt)}, c.context()
+	req, ctx := api.CallRequest{Entity: ref(c.arg(0)), Operation: c.arg(1), Identity: s.identity(c.t, c.opt)}, c.context()
 	go func() {
 		r, err := s.leader.Call(ctx, req)
 		text := short(r.Result)
@@ -22,7 +23,7 @@ func (s *story) callEntity(c storyCommand) {
 
 // failedSignals prints the first page.
 func (s *story) failedSignals(c storyCommand) string {
-	page, err := s.leader.FailedSignals(c.t.Context(), FailedSignalsRequest{Hub: history.DefaultTaskHub})
+	page, err := s.leader.FailedSignals(c.t.Context(), api.FailedSignalsRequest{Hub: history.DefaultTaskHub})
 	if err != nil {
 		return err.Error() + "\n"
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -19,9 +20,9 @@ const (
 
 // DescribeEntity reads an entity with what waits for it, and its failed signals. The answer is linearizable. An
 // entity that was never used is not an error.
-func (l *Leader) DescribeEntity(ctx context.Context, ref InstanceRef) (history.EntityDetail, error) {
+func (l *Leader) DescribeEntity(ctx context.Context, ref api.InstanceRef) (history.EntityDetail, error) {
 	d := history.EntityDetail{ID: ref.ID}
-	if err := validateEntity(ref, RequestIdentity{}); err != nil {
+	if err := validateEntity(ref, api.RequestIdentity{}); err != nil {
 		return d, err
 	}
 	addr := partition.NewAddress(l.loop.cfg.Partition, ref.Hub, ref.ID)

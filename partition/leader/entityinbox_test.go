@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -100,7 +101,7 @@ func TestHotEntity(t *testing.T) {
 			}
 			deliver("@acct@hot_", all...)
 		}
-		e, err := s.leader.Entity(t.Context(), EntityStatusRequest{ref("@acct@hot_"), true})
+		e, err := s.leader.Entity(t.Context(), api.EntityStatusRequest{Entity: ref("@acct@hot_"), State: true})
 		if want := fmt.Sprint(waiting/2 + 4); err != nil || string(e.State) != want || e.Backlog != 0 || e.LockedBy != "" {
 			t.Errorf("in the end: %+v %v, want state %s", e, err, want)
 		}
@@ -122,7 +123,7 @@ func TestDoublingEntities(t *testing.T) {
 		s.lead()
 		s.log.hold(true)
 		signal := func(id, operation string) {
-			if err := s.leader.Signal(t.Context(), SignalRequest{Entity: ref(id), Operation: operation}); err != nil {
+			if err := s.leader.Signal(t.Context(), api.SignalRequest{Entity: ref(id), Operation: operation}); err != nil {
 				t.Error(err)
 			}
 		}
@@ -159,7 +160,7 @@ func TestDoublingEntities(t *testing.T) {
 		if !flooded() {
 			t.Errorf("only operations that signal these entities were refused: %v; the test needs all of them", s.entities.refused)
 		}
-		e, err := s.leader.Entity(t.Context(), EntityStatusRequest{ref("@counter@c"), true})
+		e, err := s.leader.Entity(t.Context(), api.EntityStatusRequest{Entity: ref("@counter@c"), State: true})
 		if err != nil || string(e.State) != fmt.Sprint(healthy) {
 			t.Errorf("another entity: %+v %v, want state %d", e, err, healthy)
 		}

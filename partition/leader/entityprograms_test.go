@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // fakeEntities runs operations of entities. The state is a number as text. An operation is a word,
@@ -31,7 +32,7 @@ func newFakeEntities() *fakeEntities {
 	return &fakeEntities{unbound: map[string]bool{}, failing: map[string]bool{}, slow: map[string]chan struct{}{}, refused: map[history.InstanceID]int{}}
 }
 
-func (x *fakeEntities) Operations(ctx context.Context, req EntityRequest) (history.Batch, error) {
+func (x *fakeEntities) Operations(ctx context.Context, req contract.EntityRequest) (history.Batch, error) {
 	x.mu.Lock()
 	x.runs++
 	unbound, failing, gate, limit := x.unbound[req.Name], x.failing[req.Name], x.slow[req.Name], x.limit
@@ -45,7 +46,7 @@ func (x *fakeEntities) Operations(ctx context.Context, req EntityRequest) (histo
 	}
 	switch {
 	case unbound:
-		return history.Batch{}, ErrUnbound
+		return history.Batch{}, contract.ErrUnbound
 	case failing:
 		return history.Batch{}, errors.New("a passing error")
 	}

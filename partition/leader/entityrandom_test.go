@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -37,11 +38,11 @@ func (g *gambler) entityProgram() string {
 // signal sends an operation to a random entity. The additions to @counter@all are counted.
 func (g *gambler) signal() {
 	g.n++
-	req := SignalRequest{Entity: ref(fmt.Sprint("@acct@", g.rng.IntN(3))), Operation: "add:1"}
+	req := api.SignalRequest{Entity: ref(fmt.Sprint("@acct@", g.rng.IntN(3))), Operation: "add:1"}
 	counted := g.rng.IntN(3) == 0
 	if counted {
 		req.Entity = ref("@counter@all")
-		req.Identity = RequestIdentity{ID: fmt.Sprint("r", g.n), Sent: time.Now().Add(time.Duration(g.s.skew.Load()))}
+		req.Identity = api.RequestIdentity{ID: fmt.Sprint("r", g.n), Sent: time.Now().Add(time.Duration(g.s.skew.Load()))}
 	}
 	switch g.rng.IntN(6) {
 	case 0:
@@ -60,7 +61,7 @@ func (g *gambler) signal() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		switch {
-		case !counted || errors.Is(err, ErrNotLeading): // it may have run or not
+		case !counted || errors.Is(err, api.ErrNotLeading): // it may have run or not
 		case err != nil:
 			g.most--
 		default:
@@ -72,7 +73,7 @@ func (g *gambler) signal() {
 // checkEntities is called at the end: every counted operation ran once, and no entity is locked or
 // has messages.
 func (g *gambler) checkEntities() {
-	page, err := g.s.leader.Entities(g.t.Context(), EntitiesRequest{Hub: history.DefaultTaskHub, Transient: true, State: true})
+	page, err := g.s.leader.Entities(g.t.Context(), api.EntitiesRequest{Hub: history.DefaultTaskHub, Transient: true, State: true})
 	if err != nil {
 		g.t.Error(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -17,14 +18,14 @@ const (
 )
 
 // Entity reads an entity. The answer is linearizable, and does not wait for operations.
-func (l *Leader) Entity(ctx context.Context, req EntityStatusRequest) (Entity, error) {
-	if err := validateEntity(req.Entity, RequestIdentity{}); err != nil {
-		return Entity{}, err
+func (l *Leader) Entity(ctx context.Context, req api.EntityStatusRequest) (api.Entity, error) {
+	if err := validateEntity(req.Entity, api.RequestIdentity{}); err != nil {
+		return api.Entity{}, err
 	}
 	if err := l.loop.readers.confirm(ctx); err != nil {
-		return Entity{}, err
+		return api.Entity{}, err
 	}
-	var e Entity
+	var e api.Entity
 	err := l.loop.readers.snapshotWithin(ctx, func(s partition.Reader) (err error) {
 		e, _, err = l.loop.readers.readEntity(s, partition.NewAddress(l.loop.cfg.Partition, req.Entity.Hub, req.Entity.ID), req.State)
 		return err
@@ -43,19 +44,19 @@ func (l *Leader) Entity(ctx context.Context, req EntityStatusRequest) (Entity, e
 
 // Entities lists entities of the partition. The list includes everything that was committed
 // before the call.
-func (l *Leader) Entities(ctx context.Context, req EntitiesRequest) (EntitiesPage, error) {
+func (l *Leader) Entities(ctx context.Context, req api.EntitiesRequest) (api.EntitiesPage, error) {
 	if err := history.ValidateTaskHub(req.Hub); err != nil {
-		return EntitiesPage{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return api.EntitiesPage{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if req.Limit <= 0 || req.Limit > maxPageEntities {
 		req.Limit = maxPageEntities
 	}
 	if err := l.loop.readers.confirm(ctx); err != nil {
-		return EntitiesPage{}, err
+		return api.EntitiesPage{}, err
 	}
-	var page EntitiesPage
+	var page api.EntitiesPage
 	err := l.loop.readers.snapshotWithin(ctx, func(s partition.Reader) error {
-		page = EntitiesPage{}
+		page = api.EntitiesPage{}
 		bytes, read, last := 0, 0, history.InstanceID("")
 		return partition.ListEntities(s, l.loop.cfg.Partition, req.Hub, req.Prefix, req.After, func(addr partition.Address) (bool, error) {
 			if len(page.Entities) >= req.Limit || read >= maxPageReads || bytes >= maxPageBytes || ctx.Err() != nil {
@@ -79,8 +80,8 @@ func (l *Leader) Entities(ctx context.Context, req EntitiesRequest) (EntitiesPag
 }
 
 // readEntity reads an entity from the applied state. found says whether it has any rows.
-func (rd *readers) readEntity(s partition.Reader, addr partition.Address, state bool) (e Entity, found bool, err error) {
-	e.Ref = InstanceRef{addr.Hub, addr.ID}
+func (rd *readers) readEntity(s partition.Reader, addr partition.Address, state bool) (e api.Entity, found bool, err error) {
+	e.Ref = api.InstanceRef{Hub: addr.Hub, ID: addr.ID}
 	rec, err := partition.ReadRecord(s, addr)
 	if err != nil || rec == nil || rec.Entity == nil {
 		return e, false, err

@@ -11,7 +11,7 @@ import (
 // The record of an entity names the release that has written its state. The executor knows which releases are older,
 // and does not let them drop fields. If no other code runs the operation, the entity waits here.
 
-// writerOf returns [EntityRequest].Writer for the next run.
+// writerOf returns [contract.EntityRequest].Writer for the next run.
 func writerOf(r *partition.Record) uint64 {
 	if r.Writer == 0 && r.Entity.State != 0 {
 		return contract.UnknownWriter

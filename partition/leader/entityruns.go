@@ -41,7 +41,7 @@ func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
 	}
 	name, _ := in.ref.ID.Entity()
 	j.request.Key, j.request.Name = es.instances.key(in), in.record.Name
-	j.entity = &EntityRequest{
+	j.entity = &contract.EntityRequest{
 		Key: j.request.Key, Name: name, State: state, Now: es.now, NextID: in.record.LastID + 1,
 		Full: es.backpressure.fullEntitiesIn(in.ref.Hub), Parked: in.record.IsParked(),
 		Fit: es.waits.fit(in.record.Name), Created: in.record.Created, Modified: in.record.Entity.Modified, Writer: writerOf(in.record),
@@ -58,7 +58,7 @@ func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
 // runOperations runs the operations of a job. It runs beside the loop.
 func (es *entities) runOperations(j *job) {
 	if es.cfg.Entities == nil {
-		j.err = ErrUnbound
+		j.err = contract.ErrUnbound
 		return
 	}
 	j.batch, j.err = es.cfg.Entities.Operations(es.ctx, *j.entity)
@@ -97,7 +97,7 @@ func (es *entities) finishRun(in *loadedInstance, j *job) error {
 	}
 	if j.err != nil {
 		in.entity.putBack(in.record, j.messages)
-		if errors.Is(j.err, ErrWithheld) {
+		if errors.Is(j.err, contract.ErrWithheld) {
 			return es.waits.withheld(in, j)
 		}
 		return es.episodes.handleFailure(in, j)

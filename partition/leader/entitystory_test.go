@@ -7,12 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 func (s *story) signal(t *testing.T, id, operation string, opt func(string) string) {
-	req := SignalRequest{Entity: ref(id), Operation: operation, Identity: s.identity(t, opt)}
+	req := api.SignalRequest{Entity: ref(id), Operation: operation, Identity: s.identity(t, opt)}
 	if n := number0(opt("size")); n > 0 {
 		req.Input = make(history.Payload, n)
 	}
@@ -23,7 +24,7 @@ func (s *story) signal(t *testing.T, id, operation string, opt func(string) stri
 	go func() { s.heard("signalled %s: %v", id, s.leader.Signal(context.Background(), req)) }()
 }
 
-func describeEntity(e Entity) string {
+func describeEntity(e api.Entity) string {
 	text := fmt.Sprintf("%s exists=%t state=%s backlog=%d", e.Ref.ID, e.Exists, short(e.State), e.Backlog)
 	if e.LockedBy != "" {
 		text += " locked-by=" + string(e.LockedBy)
@@ -32,7 +33,7 @@ func describeEntity(e Entity) string {
 }
 
 func (s *story) readEntity(id string) string {
-	e, err := s.leader.Entity(context.Background(), EntityStatusRequest{ref(id), true})
+	e, err := s.leader.Entity(context.Background(), api.EntityStatusRequest{Entity: ref(id), State: true})
 	if err != nil {
 		return err.Error() + "\n"
 	}
@@ -41,7 +42,7 @@ func (s *story) readEntity(id string) string {
 
 // list reads all pages.
 func (s *story) list(opt func(string) string, transient bool) string {
-	req := EntitiesRequest{Hub: history.DefaultTaskHub, Prefix: history.InstanceID(opt("prefix")), Limit: number0(opt("limit")), State: true, Transient: transient}
+	req := api.EntitiesRequest{Hub: history.DefaultTaskHub, Prefix: history.InstanceID(opt("prefix")), Limit: number0(opt("limit")), State: true, Transient: transient}
 	var out strings.Builder
 	for {
 		page, err := s.leader.Entities(context.Background(), req)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
@@ -213,7 +214,7 @@ func (ew *entityWaits) scanPage() error {
 		if err != nil {
 			return err
 		}
-		in, err := ew.instances.load(InstanceRef{addr.Hub, addr.ID})
+		in, err := ew.instances.load(api.InstanceRef{Hub: addr.Hub, ID: addr.ID})
 		if err != nil {
 			return err
 		}

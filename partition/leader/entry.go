@@ -5,6 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batchbuf"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -26,7 +27,7 @@ type entry struct {
 	ranEntity     bool // one of the turns is an entity's
 	ranGo         bool // a job in Go has ended while the entry was open, other than an episode on a Go worker
 	largest       int  // how many bytes the largest turn has added
-	largestOf     InstanceRef
+	largestOf     api.InstanceRef
 	// instances have turns in the entry: each instance stands here once for each row of its
 	// history, and an entity also once when it is deleted.
 	instances []*loadedInstance
@@ -68,9 +69,9 @@ type answer struct {
 
 // updateReply tells callers that wait for it what the code replied to an update.
 type updateReply struct {
-	ref     InstanceRef
+	ref     api.InstanceRef
 	request string
-	reply   UpdateReply
+	reply   api.UpdateReply
 }
 
 // resultNotice tells a node what became of a result.
@@ -81,9 +82,9 @@ type resultNotice struct {
 
 // notice tells waiters that an instance has begun or ended, or was suspended before it began.
 type notice struct {
-	instance InstanceRef
+	instance api.InstanceRef
 	// state is what the record says, with the output and the failure.
-	state Instance
+	state api.Instance
 	// started is the execution with which the instance was started.
 	started history.ExecutionID
 	custom  bool // the instance has a custom status
@@ -129,7 +130,7 @@ func (e *entry) size() int { return len(e.Batch.Repr()) }
 func (e *entry) empty() bool { return e.Batch.Empty() && !e.needed }
 
 // noteTurn notes how many bytes a turn of an instance has added.
-func (e *entry) noteTurn(ref InstanceRef, added int) {
+func (e *entry) noteTurn(ref api.InstanceRef, added int) {
 	if added > e.largest {
 		e.largest, e.largestOf = added, ref
 	}

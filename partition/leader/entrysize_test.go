@@ -8,7 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
@@ -22,7 +24,7 @@ func TestEarlyResultsFitIntoEntries(t *testing.T) {
 		s.limits.EntryBytes, s.maxEntry = 4<<10, 16<<10
 		s.lead()
 		for i := range instances {
-			if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref(fmt.Sprint("i", i)), Name: "with:attempts-2", Execution: "x"}); err != nil {
+			if _, err := s.leader.Start(t.Context(), api.StartRequest{Instance: ref(fmt.Sprint("i", i)), Name: "with:attempts-2", Execution: "x"}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -35,7 +37,7 @@ func TestEarlyResultsFitIntoEntries(t *testing.T) {
 		s.lead()
 		recorded := 0
 		for _, task := range s.nodes.given {
-			s.leader.Complete(ActivityResult{
+			s.leader.Complete(contract.ActivityResult{
 				Attempt: task.Attempt, Progress: make(history.Payload, 1000), Failure: &history.Failure{Message: "no"},
 			}, func(err error) {
 				if err != nil {
@@ -62,14 +64,14 @@ func TestFailuresThatWaitFitIntoEntries(t *testing.T) {
 		defer s.close()
 		s.maxEntry = 2 * maxUnstoredBytes
 		s.lead()
-		if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref("a"), Name: fmt.Sprint("fan:", failures), Execution: "x"}); err != nil {
+		if _, err := s.leader.Start(t.Context(), api.StartRequest{Instance: ref("a"), Name: fmt.Sprint("fan:", failures), Execution: "x"}); err != nil {
 			t.Fatal(err)
 		}
 		s.take()
 		s.executor.slow["fan"] = make(chan struct{})
 		recorded := 0
 		for _, task := range s.nodes.given {
-			s.leader.Complete(ActivityResult{Attempt: task.Attempt, Failure: &history.Failure{Message: "no", Data: make(history.Payload, 200<<10)}}, func(err error) {
+			s.leader.Complete(contract.ActivityResult{Attempt: task.Attempt, Failure: &history.Failure{Message: "no", Data: make(history.Payload, 200<<10)}}, func(err error) {
 				if err != nil {
 					t.Errorf("a result: %v", err)
 				}
@@ -93,13 +95,13 @@ func TestLimitsThatPassTogetherFitIntoEntries(t *testing.T) {
 		s.limits.EntryBytes, s.maxEntry = 4<<10, 16<<10
 		s.lead()
 		for i := range instances {
-			if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref(fmt.Sprint("i", i)), Name: "with:heartbeat-1h+attempts-2", Execution: "x"}); err != nil {
+			if _, err := s.leader.Start(t.Context(), api.StartRequest{Instance: ref(fmt.Sprint("i", i)), Name: "with:heartbeat-1h+attempts-2", Execution: "x"}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		synctest.Wait()
 		for _, task := range s.nodes.given {
-			s.leader.Complete(ActivityResult{Attempt: task.Attempt, Pending: true}, func(error) {})
+			s.leader.Complete(contract.ActivityResult{Attempt: task.Attempt, Pending: true}, func(error) {})
 		}
 		s.take()
 		s.crash()
@@ -124,7 +126,7 @@ func TestMessagesOfManyFitIntoEntries(t *testing.T) {
 		s.limits.EntryBytes, s.maxEntry = 4<<10, 16<<10
 		s.lead()
 		for i := range instances {
-			if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref(fmt.Sprint("i", i)), Name: "seq:1", Execution: "x"}); err != nil {
+			if _, err := s.leader.Start(t.Context(), api.StartRequest{Instance: ref(fmt.Sprint("i", i)), Name: "seq:1", Execution: "x"}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -132,7 +134,7 @@ func TestMessagesOfManyFitIntoEntries(t *testing.T) {
 		s.executor.slow["seq"] = make(chan struct{})
 		recorded := 0
 		for _, task := range s.nodes.given {
-			s.leader.Complete(ActivityResult{Attempt: task.Attempt, Result: make(history.Payload, 1000)}, func(err error) {
+			s.leader.Complete(contract.ActivityResult{Attempt: task.Attempt, Result: make(history.Payload, 1000)}, func(err error) {
 				if err != nil {
 					t.Errorf("a result: %v", err)
 				}
@@ -155,21 +157,21 @@ func TestRewindFitsIntoEntry(t *testing.T) {
 		defer s.close()
 		s.maxEntry = 17 << 20
 		s.lead()
-		if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref("a"), Name: "herd:600", Execution: "x"}); err != nil {
+		if _, err := s.leader.Start(t.Context(), api.StartRequest{Instance: ref("a"), Name: "herd:600", Execution: "x"}); err != nil {
 			t.Fatal(err)
 		}
 		for _, failure := range []*history.Failure{nil, {Message: "broken"}} {
 			synctest.Wait()
 			task := s.nodes.given[len(s.nodes.given)-1]
-			s.leader.Complete(ActivityResult{Attempt: task.Attempt, Failure: failure}, func(err error) {
+			s.leader.Complete(contract.ActivityResult{Attempt: task.Attempt, Failure: failure}, func(err error) {
 				if err != nil {
 					t.Errorf("a result: %v", err)
 				}
 			})
 		}
 		synctest.Wait()
-		if err := s.leader.Rewind(t.Context(), RewindRequest{Instance: ref("a")}); !errors.Is(err, ErrNotRewindable) {
-			t.Errorf("rewind: %v, want %v", err, ErrNotRewindable)
+		if err := s.leader.Rewind(t.Context(), api.RewindRequest{Instance: ref("a")}); !errors.Is(err, api.ErrNotRewindable) {
+			t.Errorf("rewind: %v, want %v", err, api.ErrNotRewindable)
 		}
 	})
 }

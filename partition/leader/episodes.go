@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/contract"
@@ -44,8 +45,8 @@ type episodes struct {
 	requested uint64        // episodes so far
 	reported  time.Duration // the queues were last reported then, by the loop's uptime
 
-	dropped map[InstanceRef][]*job        // of open instances; see strayturns.go
-	lost    map[InstanceRef]time.Duration // when a job was cut off, by the loop's uptime
+	dropped map[api.InstanceRef][]*job        // of open instances; see strayturns.go
+	lost    map[api.InstanceRef]time.Duration // when a job was cut off, by the loop's uptime
 }
 
 // job is work beside the loop: an episode, the operations of an entity, or queries.
@@ -71,11 +72,11 @@ type job struct {
 	overtaken []history.EventCount // that of the note with which the episode begins
 
 	asked   contract.AskedRelease
-	lostEnd bool          // see [EpisodeRequest].LostEnd
+	lostEnd bool          // see [contract.EpisodeRequest].LostEnd
 	early   *earlyEpisode // has come with one of its messages
-	request EpisodeRequest
-	entity  *EntityRequest // set for operations; then request has only the key and the name
-	queries []*query       // set for queries
+	request contract.EpisodeRequest
+	entity  *contract.EntityRequest // set for operations; then request has only the key and the name
+	queries []*query                // set for queries
 
 	// The result. Its goroutine writes it before it gives the job back.
 	episode    history.Episode
@@ -211,7 +212,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		arrived[0].Extra = note.Extra()
 	}
 	ep.requested++
-	j.request = EpisodeRequest{
+	j.request = contract.EpisodeRequest{
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version, LetFail: in.record.LetFail,
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in), NeedsVersion: in.record.NeedsVersion(),
@@ -307,7 +308,7 @@ func (j *job) handle(l *loop) error {
 		l.episodes.forgetDropped(j)
 		l.cfg.Executor.Forget(j.request.Key)
 		for _, q := range j.unanswered {
-			q.refuse(ErrOverloaded)
+			q.refuse(api.ErrOverloaded)
 		}
 		return nil
 	}
@@ -346,7 +347,7 @@ func (ep *episodes) ended(j *job) {
 	ep.countEnded(j.counted)
 	j.queue.countJobs(-1)
 	if j.slow {
-		ep.readers.slowRuns.Delete(InstanceRef{j.request.Key.Hub, j.request.Key.Instance})
+		ep.readers.slowRuns.Delete(api.InstanceRef{Hub: j.request.Key.Hub, ID: j.request.Key.Instance})
 	}
 	if j.awaited && !j.slow {
 		ep.gathering.workers.jobEnded(ep.uptime)
@@ -456,20 +457,20 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 		in.maxMessages = tooMany.MaxMessages()
 		ep.instances.continueWithRest(in)
 		return nil
-	case errors.Is(j.err, ErrNoMemory):
+	case errors.Is(j.err, contract.ErrNoMemory):
 		return ep.memoryLines.park(in, j.err)
-	case errors.Is(j.err, ErrWithheld) && (parked.Cause == partition.Unbound || slices.Contains(codeCauses, parked.Cause)):
+	case errors.Is(j.err, contract.ErrWithheld) && (parked.Cause == partition.Unbound || slices.Contains(codeCauses, parked.Cause)):
 		return ep.parking.parkAfter(j, parked.WithCode()) // preflight must see that it was parked before
-	case errors.Is(j.err, ErrEndsProcess):
+	case errors.Is(j.err, contract.ErrEndsProcess):
 		return ep.parking.hold(j)
-	case errors.Is(j.err, ErrSuspect):
+	case errors.Is(j.err, contract.ErrSuspect):
 		in.suspect.turns = suspectTurns
 		return ep.instances.retryLater(in)
 	case errors.Is(j.err, contract.ErrWorkersFull):
 		return ep.workerLines.putBack(in)
-	case errors.Is(j.err, ErrNoLocal):
+	case errors.Is(j.err, contract.ErrNoLocal):
 		return ep.parking.parkAbandoned(j)
-	case errors.Is(j.err, ErrUnbound):
+	case errors.Is(j.err, contract.ErrUnbound):
 		if errors.Is(j.err, contract.ErrOtherRelease) {
 			ep.parking.resumed(in) // it says nothing about the others
 		}

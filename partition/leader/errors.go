@@ -3,6 +3,8 @@ package leader
 import (
 	"errors"
 	"fmt"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // Codes of errors in remembered answers. They are stored.
@@ -25,17 +27,17 @@ const (
 // rememberedErrors has the error of each code. Only these errors are remembered.
 var rememberedErrors = [...]error{
 	codeOK:        nil,
-	codeExists:    ErrExists,
-	codeNotFound:  ErrNotFound,
-	codeStale:     ErrStale,
-	codeEnded:     ErrEnded,
-	codeNotEnded:  ErrNotEnded,
-	codeQueueFull: ErrQueueFull,
-	codeNoQueue:   ErrNoQueue,
-	codeOtherName: ErrOtherOrchestrator,
+	codeExists:    api.ErrExists,
+	codeNotFound:  api.ErrNotFound,
+	codeStale:     api.ErrStale,
+	codeEnded:     api.ErrEnded,
+	codeNotEnded:  api.ErrNotEnded,
+	codeQueueFull: api.ErrQueueFull,
+	codeNoQueue:   api.ErrNoQueue,
+	codeOtherName: api.ErrOtherOrchestrator,
 
-	codeOtherInput: ErrOtherInput,
-	codeAlreadyRan: ErrAlreadyRan,
+	codeOtherInput: api.ErrOtherInput,
+	codeAlreadyRan: api.ErrAlreadyRan,
 }
 
 func codeOf(err error) uint8 {

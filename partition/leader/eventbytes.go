@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -60,18 +61,18 @@ func unexcused(r *partition.Record, buffered, excused int64) int64 {
 	return max(buffered-excused, 0)
 }
 
-// refuseCount returns [ErrFull] if too many messages wait for an instance to get m. inbox counts those of no turn yet.
+// refuseCount returns [api.ErrFull] if too many messages wait for an instance to get m. inbox counts those of no turn yet.
 func (l *Limits) refuseCount(r *partition.Record, inbox int64, m history.Untaken) error {
 	if excused, _ := l.excused(r, m); unexcused(r, r.Buffered, excused)+inbox < int64(l.Events) {
 		return nil
 	}
 	if m.Update {
-		return fmt.Errorf("%w: %d events and updates", ErrFull, r.Buffered+inbox)
+		return fmt.Errorf("%w: %d events and updates", api.ErrFull, r.Buffered+inbox)
 	}
-	return fmt.Errorf("%w: %d events", ErrFull, r.Buffered+inbox)
+	return fmt.Errorf("%w: %d events", api.ErrFull, r.Buffered+inbox)
 }
 
-// refuseMessage returns [ErrFull] if an instance has no room for an event or an update of a client.
+// refuseMessage returns [api.ErrFull] if an instance has no room for an event or an update of a client.
 func (is *instances) refuseMessage(in *loadedInstance, m history.Untaken) error {
 	if err := is.cfg.Limits.refuseCount(in.record, int64(untaken(in)), m); err != nil || m.Bytes <= smallEventBytes {
 		return err
@@ -80,7 +81,7 @@ func (is *instances) refuseMessage(in *loadedInstance, m history.Untaken) error 
 	limit := int64(is.cfg.Limits.UntakenBytes)
 	full, err := is.inboxExceeds(in, limit-unexcused(in.record, in.buffered(), excused)-int64(m.Bytes), limit/16)
 	if err == nil && full {
-		err = fmt.Errorf("%w: at most %d bytes of events and updates may wait for it", ErrFull, limit)
+		err = fmt.Errorf("%w: at most %d bytes of events and updates may wait for it", api.ErrFull, limit)
 	}
 	return err
 }

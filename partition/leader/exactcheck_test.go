@@ -12,7 +12,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
@@ -108,14 +110,14 @@ func (w *world) received(run LaneRun) uint64 {
 
 func resultKey(id history.InstanceID, input string) string { return string(id) + "/" + input }
 
-func (w *world) checkDispatched(task ActivityTask) {
+func (w *world) checkDispatched(task contract.ActivityTask) {
 	id := task.Attempt
 	w.require(w.ledger.written[string(exactAddress(id.Instance).ActivityKey(id.TaskID))], afterCommit, "%s was dispatched", describeAttempt(id))
 	deposed := id.Fence.Epoch < w.current[id.Partition].log.epoch
 	w.require(deposed || w.ledger.results[resultKey(id.Instance, string(task.Input))] == "", "exactly once", "%s was dispatched after its result was recorded", describeAttempt(id))
 }
 
-func (w *world) checkRecorded(task ActivityTask, r ActivityResult) {
+func (w *world) checkRecorded(task contract.ActivityTask, r contract.ActivityResult) {
 	id := task.Attempt
 	pending, err := w.state().Get(exactAddress(id.Instance).ActivityKey(id.TaskID))
 	w.must(err)
@@ -131,7 +133,7 @@ func (w *world) checkResult(key, result string) {
 }
 
 // checkRead sees the status of an instance whose start was acknowledged.
-func (w *world) checkRead(addr partition.Address, in Instance, err error) {
+func (w *world) checkRead(addr partition.Address, in api.Instance, err error) {
 	rec := w.record(addr)
 	w.require(rec != nil, "nothing acknowledged is lost", "%s is gone", addr)
 	w.require(err == nil && in.Execution == rec.Execution && in.HistoryEvents == rec.Events, "reads show what is committed",
@@ -141,7 +143,7 @@ func (w *world) checkRead(addr partition.Address, in Instance, err error) {
 // attemptResult matches an input with a fence; see [exactNodes].
 var attemptResult = regexp.MustCompile(`(\w)<[^>]*>`)
 
-func (w *world) checkOutcome(in Instance, status history.Status, output string) {
+func (w *world) checkOutcome(in api.Instance, status history.Status, output string) {
 	if strings.HasPrefix(in.Name, "plead:") {
 		w.checkCanceled(in)
 		return

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -38,7 +39,7 @@ func (c *exactClient) send(to string, cmd command) *exactClient {
 }
 
 func (c *exactClient) newRequest(to string, cmd command) *request {
-	return &request{instance: ref(to), command: cmd, identity: RequestIdentity{ID: fmt.Sprint(c.id[1:], "/", c.begun), Sent: exactBegin.Add(c.w.now + c.ahead)}}
+	return &request{instance: ref(to), command: cmd, identity: api.RequestIdentity{ID: fmt.Sprint(c.id[1:], "/", c.begun), Sent: exactBegin.Add(c.w.now + c.ahead)}}
 }
 
 func (c *exactClient) try(q *request, action int) {
@@ -53,8 +54,8 @@ func (c *exactClient) try(q *request, action int) {
 	w.transmit(c.id, func() {
 		w.route(c.id, exactAddress(q.instance.ID).Partition).ask(sent, func(err error) {
 			switch {
-			case !waits(), errors.Is(err, ErrNotLeading), errors.Is(err, ErrOverloaded):
-			case errors.Is(err, ErrRequestExpired): // after a purge; see [AnswerGrace]
+			case !waits(), errors.Is(err, api.ErrNotLeading), errors.Is(err, api.ErrOverloaded):
+			case errors.Is(err, api.ErrRequestExpired): // after a purge; see [api.AnswerGrace]
 				if q.identity == sent.identity {
 					q.identity.Sent = exactBegin.Add(w.now + c.ahead)
 				}
@@ -74,7 +75,7 @@ func (c *exactClient) try(q *request, action int) {
 func firstExecution(id string) history.ExecutionID { return history.ExecutionID("x" + id) }
 
 func (c *exactClient) start(id, program string) *exactClient {
-	return c.send(id, &startCommand{StartRequest: StartRequest{Instance: ref(id), Name: program, Execution: firstExecution(id)}})
+	return c.send(id, &startCommand{StartRequest: api.StartRequest{Instance: ref(id), Name: program, Execution: firstExecution(id)}})
 }
 
 func (c *exactClient) raise(data string) *exactClient {
@@ -86,9 +87,9 @@ func (c *exactClient) await(status history.Status, output string) *exactClient {
 	w, addr := c.w, exactAddress(history.InstanceID(c.id))
 	var poll func(pause time.Duration)
 	poll = func(pause time.Duration) {
-		in, err := w.route(c.id, addr.Partition).Status(context.Background(), StatusRequest{Instance: ref(c.id), Payloads: true})
+		in, err := w.route(c.id, addr.Partition).Status(context.Background(), api.StatusRequest{Instance: ref(c.id), Payloads: true})
 		w.note("status", "%s: %v %v", c.id, in.Status, err)
-		if !errors.Is(err, ErrNotLeading) {
+		if !errors.Is(err, api.ErrNotLeading) {
 			w.checkRead(addr, in, err)
 			if in.Status.Ended() {
 				w.checkOutcome(in, status, output)

@@ -5,20 +5,22 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // exactNodes runs the activities of the exact simulation. An attempt returns its input and its fence.
 type exactNodes struct {
 	*fakeDispatcher // for what only describes attempts
 	w               *world
-	held            []AttemptID                 // they run, or their results wait for an answer
+	held            []contract.AttemptID        // they run, or their results wait for an answer
 	began           []history.InstanceID        // those of which an attempt has begun
 	epochs          [exactPartitions + 1]uint64 // of the newest surveys
 	full            bool                        // a leader waits for room
 }
 
-func (n *exactNodes) Dispatch(task ActivityTask) bool {
+func (n *exactNodes) Dispatch(task contract.ActivityTask) bool {
 	w, id := n.w, task.Attempt
 	if len(n.held) >= w.room {
 		w.note("no room", "%s", describeAttempt(id))
@@ -31,7 +33,7 @@ func (n *exactNodes) Dispatch(task ActivityTask) bool {
 		return true
 	}
 	n.held, n.began = append(n.held, id), append(n.began, id.Instance)
-	r := ActivityResult{Attempt: id, Result: fmt.Appendf(nil, "%s<%d.%d>", task.Input, id.Fence.Epoch, id.Fence.N)}
+	r := contract.ActivityResult{Attempt: id, Result: fmt.Appendf(nil, "%s<%d.%d>", task.Input, id.Fence.Epoch, id.Fence.N)}
 	if task.Name == "flaky" && task.Number == 1 || task.Name == "broken" && id.Execution == firstExecution(string(id.Instance)) {
 		r.Result, r.Failure = nil, &history.Failure{Message: "it is " + task.Name}
 	}
@@ -47,7 +49,7 @@ func (n *exactNodes) Dispatch(task ActivityTask) bool {
 }
 
 // report sends a result until a leader has recorded or refused it.
-func (n *exactNodes) report(task ActivityTask, r ActivityResult) {
+func (n *exactNodes) report(task contract.ActivityTask, r contract.ActivityResult) {
 	w, id := n.w, task.Attempt
 	if !slices.Contains(n.held, id) {
 		return
@@ -61,7 +63,7 @@ func (n *exactNodes) report(task ActivityTask, r ActivityResult) {
 				w.checkRecorded(task, r)
 			}
 			w.transmit(task.Key, func() {
-				if (err == nil || errors.Is(err, ErrStale)) && tm.log.epoch >= n.epochs[id.Partition] {
+				if (err == nil || errors.Is(err, api.ErrStale)) && tm.log.epoch >= n.epochs[id.Partition] {
 					n.forget(id)
 				}
 			})
@@ -70,12 +72,12 @@ func (n *exactNodes) report(task ActivityTask, r ActivityResult) {
 }
 
 // Cancel is only a hint: the attempt goes on, and its result must be refused.
-func (n *exactNodes) Cancel(id AttemptID, reason string) {
+func (n *exactNodes) Cancel(id contract.AttemptID, reason string) {
 	n.w.note("cancel", "%s %s", describeAttempt(id), reason)
 }
 
-func (n *exactNodes) forget(id AttemptID) {
-	n.held = slices.DeleteFunc(n.held, func(other AttemptID) bool { return other == id })
+func (n *exactNodes) forget(id contract.AttemptID) {
+	n.held = slices.DeleteFunc(n.held, func(other contract.AttemptID) bool { return other == id })
 	if n.full {
 		n.full = false
 		for _, tm := range n.w.terms {
@@ -89,7 +91,7 @@ func (n *exactNodes) surveyFor(tm *term) {
 		return
 	}
 	n.epochs[tm.partition] = tm.log.epoch
-	found := slices.DeleteFunc(slices.Clone(n.held), func(id AttemptID) bool { return id.Partition != tm.partition })
+	found := slices.DeleteFunc(slices.Clone(n.held), func(id contract.AttemptID) bool { return id.Partition != tm.partition })
 	n.w.must(tm.loop.inputs.push(surveyResult(found), internalInputs))
 }
 
@@ -97,6 +99,6 @@ func (n *exactNodes) crash() {
 	for _, id := range slices.Clone(n.held) {
 		n.w.note("attempt lost", "%s", describeAttempt(id))
 		n.forget(id)
-		n.w.current[id.Partition].AttemptsLost("n1", []AttemptID{id})
+		n.w.current[id.Partition].AttemptsLost("n1", []contract.AttemptID{id})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -135,7 +136,7 @@ var exactClients = []struct {
 
 // queue starts a run in the one queue. If a place is lost, the other runs never end.
 func (c *exactClient) queue(program string) *exactClient {
-	return c.send(c.id, &startCommand{StartRequest: StartRequest{Instance: ref(c.id), Name: program, Execution: firstExecution(c.id), Queue: queueOf("q.k.1")}})
+	return c.send(c.id, &startCommand{StartRequest: api.StartRequest{Instance: ref(c.id), Name: program, Execution: firstExecution(c.id), Queue: queueOf("q.k.1")}})
 }
 
 func init() {

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -33,7 +35,7 @@ func (c *exactClient) stream(program string, keeps bool, inputs ...string) *exac
 	c.w.ledger.streams[history.InstanceID(c.id)] = st
 	return c.start(c.id, "loud:"+program).then("reads its stream", func() {
 		for _, final := range []bool{false, true} {
-			r := &exactReader{w: c.w, name: fmt.Sprint(c.id, " final=", final), req: StreamRequest{Instance: ref(c.id), Stream: "s", FinalOnly: final}}
+			r := &exactReader{w: c.w, name: fmt.Sprint(c.id, " final=", final), req: api.StreamRequest{Instance: ref(c.id), Stream: "s", FinalOnly: final}}
 			st.readers = append(st.readers, r)
 			r.poll(time.Millisecond)
 		}
@@ -44,7 +46,7 @@ func (c *exactClient) stream(program string, keeps bool, inputs ...string) *exac
 // exactWriter is an attempt that writes.
 type exactWriter struct {
 	nodes     *exactNodes
-	task      ActivityTask
+	task      contract.ActivityTask
 	keeps     bool
 	from      int // the number of its first item
 	items     []history.Payload
@@ -53,7 +55,7 @@ type exactWriter struct {
 }
 
 // write runs an attempt that writes, and then calls done with what no leader has confirmed.
-func (n *exactNodes) write(task ActivityTask, st *exactStream, fails bool, done func(history.Written)) {
+func (n *exactNodes) write(task contract.ActivityTask, st *exactStream, fails bool, done func(history.Written)) {
 	x := &exactWriter{nodes: n, task: task, keeps: st.keeps, from: number0(string(task.Progress))}
 	last := exactItems
 	if fails {
@@ -89,9 +91,9 @@ func (x *exactWriter) send() {
 	w, id, written, sent := x.nodes.w, x.task.Attempt, x.unconfirmed(), len(x.items)
 	w.transmit(x.task.Key, func() {
 		tm := w.route(x.task.Key, id.Partition)
-		tm.WriteStreams([]Writes{{Attempt: id, Written: written}}, func(verdicts []WriteVerdict, err error) {
+		tm.WriteStreams([]contract.Writes{{Attempt: id, Written: written}}, func(verdicts []contract.WriteVerdict, err error) {
 			w.note("write", "%s to %s: %v %v", tm.name, describeAttempt(id), verdicts, err)
-			if err == nil && verdicts[0] == WriteStored {
+			if err == nil && verdicts[0] == contract.WriteStored {
 				w.transmit(x.task.Key, func() { x.confirmed = max(x.confirmed, sent) })
 			}
 		})
@@ -102,7 +104,7 @@ func (x *exactWriter) send() {
 type exactReader struct {
 	w     *world
 	name  string
-	req   StreamRequest
+	req   api.StreamRequest
 	items []history.StreamItem
 	ended bool
 }
@@ -116,7 +118,7 @@ func (r *exactReader) poll(pause time.Duration) {
 		cancel() // it takes the way of a call that waits, but nothing may block here
 	}
 	page, err := tm.ReadStream(ctx, r.req)
-	if !errors.Is(err, ErrNotLeading) && !errors.Is(err, context.Canceled) {
+	if !errors.Is(err, api.ErrNotLeading) && !errors.Is(err, context.Canceled) {
 		w.require(err == nil, streamPromise, "%s: %v", r.name, err)
 		w.note("read", "%s from %s:%s", r.name, tm.name, describePage(page))
 		r.req.After, r.req.Epoch, r.req.Run, r.ended = page.Next, page.Epoch, page.Run, page.Ended
@@ -139,9 +141,9 @@ func (r *exactReader) poll(pause time.Duration) {
 func (w *world) checkStream(id history.InstanceID, st *exactStream) {
 	late, err := partition.ReadStream(w.state(), exactAddress(id), "s", "", false)
 	w.must(err)
-	all := describePage(StreamPage{Items: late.Items})
+	all := describePage(api.StreamPage{Items: late.Items})
 	for _, r := range st.readers {
-		got := describePage(StreamPage{Items: r.items})
+		got := describePage(api.StreamPage{Items: r.items})
 		w.require(r.ended && got == all, streamPromise, "%s has%s (ended: %t), a late reader has%s", r.name, got, r.ended, all)
 	}
 	byInput, published := map[string][]string{}, int64(0)

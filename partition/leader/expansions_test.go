@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/timeline"
@@ -45,7 +47,7 @@ func TestLinesReadOnlyThePayloadsThatTheyShow(t *testing.T) {
 // echoAndFail is an executor whose code passes its first event on twice, and fails.
 type echoAndFail struct{ fakeExecutor }
 
-func (*echoAndFail) Episode(_ context.Context, req EpisodeRequest) (episode history.Episode, err error) {
+func (*echoAndFail) Episode(_ context.Context, req contract.EpisodeRequest) (episode history.Episode, err error) {
 	for _, e := range req.Arrived {
 		if raised, ok := e.Body.(*history.EventRaised); ok {
 			episode.Decided = []history.Event{
@@ -68,7 +70,7 @@ func TestRewindIsRefusedIfItsPayloadsExceedTheMemory(t *testing.T) {
 
 	small := memory.NewPool(2 * size)
 	n.loop.cfg.Memory.Replays, n.loop.cfg.Memory.Executions = small, 0
-	if err := n.do("a", &rewindCommand{}); !errors.Is(err, ErrNotRewindable) || !strings.Contains(err.Error(), "that it needs again") {
+	if err := n.do("a", &rewindCommand{}); !errors.Is(err, api.ErrNotRewindable) || !strings.Contains(err.Error(), "that it needs again") {
 		t.Fatalf("the rewind has ended with %v", err)
 	}
 	n.expect("state", n.state("a"), history.Failed.String())

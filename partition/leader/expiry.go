@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -107,7 +108,7 @@ func (x *expiry) sweepPage() {
 
 // expire deletes an entity, unless it has been used since it was found.
 func (x *expiry) expire(e partition.Ended) (bool, error) {
-	in, err := x.purger.instances.load(InstanceRef{e.Hub, e.ID})
+	in, err := x.purger.instances.load(api.InstanceRef{Hub: e.Hub, ID: e.ID})
 	if err != nil || in.record == nil || inUse(in) || in.unapplied > 0 || !in.record.Updated.Equal(e.Completed) {
 		return false, err
 	}

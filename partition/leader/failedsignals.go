@@ -4,21 +4,22 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // DismissFailedSignals returns when the signals are deleted. It is no error if there are none.
-func (l *Leader) DismissFailedSignals(ctx context.Context, req DismissRequest) error {
+func (l *Leader) DismissFailedSignals(ctx context.Context, req api.DismissRequest) error {
 	validate := validateAny
 	if req.Checks || req.Unread {
 		validate = validateTarget
 	}
-	if err := validate(req.Entity, RequestIdentity{}); err != nil {
+	if err := validate(req.Entity, api.RequestIdentity{}); err != nil {
 		return err
 	}
 	if req.Until.IsZero() {
-		return fmt.Errorf("%w: the time is missing up to which to dismiss", ErrInvalid)
+		return fmt.Errorf("%w: the time is missing up to which to dismiss", api.ErrInvalid)
 	}
 	for {
 		step := &dismissal{DismissRequest: req}
@@ -28,9 +29,9 @@ func (l *Leader) DismissFailedSignals(ctx context.Context, req DismissRequest) e
 	}
 }
 
-// dismissal is as much of a [DismissRequest] as one entry takes.
+// dismissal is as much of a [api.DismissRequest] as one entry takes.
 type dismissal struct {
-	DismissRequest
+	api.DismissRequest
 	more bool
 }
 
@@ -41,7 +42,7 @@ func (d *dismissal) do(l *loop, q *request, in *loadedInstance) (err error) {
 	if d.more, err = partition.DismissFailedSignals(&l.state, in.addr, d.Until); err != nil {
 		return err
 	}
-	l.answer(q, StartAnswer{}, nil)
+	l.answer(q, api.StartAnswer{}, nil)
 	return nil
 }
 
@@ -142,7 +143,7 @@ func (r *purgeCommand) purgeWithoutRecord(l *loop, q *request, in *loadedInstanc
 	if found {
 		l.answers.concludePurge(q, 1+r.Below, nil)
 	} else {
-		l.answers.concludePurge(q, 0, ErrNotFound)
+		l.answers.concludePurge(q, 0, api.ErrNotFound)
 	}
 	return nil
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -155,7 +157,7 @@ func (l *fakeLog) crashed() bool {
 // fakeExecutor runs the programs of this package's tests; see programs.
 type fakeExecutor struct {
 	// instead replaces the programs if it is set.
-	instead func(EpisodeRequest) (history.Episode, error)
+	instead func(contract.EpisodeRequest) (history.Episode, error)
 
 	mu       sync.Mutex
 	bound    map[string]bool             // by name
@@ -183,9 +185,9 @@ func (x *fakeExecutor) unbound(name, version string) error {
 	fits := func(v string) bool { return v == version || x.older && version < v }
 	switch {
 	case x.bound["-"+name]:
-		return ErrUnbound
+		return contract.ErrUnbound
 	case versioned && !slices.ContainsFunc(bound, fits):
-		return fmt.Errorf("%w %q in version %q", ErrUnbound, name, version)
+		return fmt.Errorf("%w %q in version %q", contract.ErrUnbound, name, version)
 	}
 	return nil
 }
@@ -205,10 +207,10 @@ func (x *fakeExecutor) repair(name string) {
 	delete(x.broken, name)
 }
 
-func (x *fakeExecutor) Forget(ExecutionKey)        {}
-func (x *fakeExecutor) ForgetEpoch(uint32, uint64) {}
+func (x *fakeExecutor) Forget(contract.ExecutionKey) {}
+func (x *fakeExecutor) ForgetEpoch(uint32, uint64)   {}
 
-func (x *fakeExecutor) Episode(ctx context.Context, req EpisodeRequest) (history.Episode, error) {
+func (x *fakeExecutor) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	if x.instead != nil {
 		return x.instead(req)
 	}
@@ -229,7 +231,7 @@ func (x *fakeExecutor) Episode(ctx context.Context, req EpisodeRequest) (history
 	case unbound != nil:
 		return history.Episode{}, unbound
 	case lacking:
-		return history.Episode{}, ErrNoLocal
+		return history.Episode{}, contract.ErrNoLocal
 	case failing:
 		return history.Episode{}, errors.New("a passing error")
 	case broken:
@@ -309,9 +311,9 @@ type fakeDispatcher struct {
 	mu       sync.Mutex
 	room     int // negative: no limit
 	unbound  map[string]bool
-	given    []ActivityTask
-	canceled []AttemptID
-	survey   []AttemptID
+	given    []contract.ActivityTask
+	canceled []contract.AttemptID
+	survey   []contract.AttemptID
 	hold     chan struct{} // the survey waits until it is closed
 	note     func(format string, args ...any)
 }
@@ -333,7 +335,7 @@ func (d *fakeDispatcher) setRoom(room int) {
 	d.room = room
 }
 
-func (d *fakeDispatcher) Dispatch(task ActivityTask) bool {
+func (d *fakeDispatcher) Dispatch(task contract.ActivityTask) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.room == 0 || d.unbound[task.Name] {
@@ -379,9 +381,9 @@ func (d *fakeDispatcher) Obstacle(w history.Work, o *history.TaskOptions) error 
 
 func (d *fakeDispatcher) Overdue(string) int { return 0 }
 
-func (d *fakeDispatcher) Node(AttemptID) string { return "n1" }
+func (d *fakeDispatcher) Node(contract.AttemptID) string { return "n1" }
 
-func (d *fakeDispatcher) Cancel(id AttemptID, reason string) {
+func (d *fakeDispatcher) Cancel(id contract.AttemptID, reason string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.canceled = append(d.canceled, id)
@@ -391,7 +393,7 @@ func (d *fakeDispatcher) Cancel(id AttemptID, reason string) {
 	d.note("cancel %s%s", describeAttempt(id), reason)
 }
 
-func (d *fakeDispatcher) Survey(ctx context.Context, _ uint32, _ uint64) []AttemptID {
+func (d *fakeDispatcher) Survey(ctx context.Context, _ uint32, _ uint64) []contract.AttemptID {
 	d.mu.Lock()
 	hold := d.hold
 	d.mu.Unlock()
@@ -406,7 +408,7 @@ func (d *fakeDispatcher) Survey(ctx context.Context, _ uint32, _ uint64) []Attem
 	return d.survey
 }
 
-func describeAttempt(id AttemptID) string {
+func describeAttempt(id contract.AttemptID) string {
 	return fmt.Sprintf("%s#%d fence=%d.%d", id.Instance, id.TaskID, id.Fence.Epoch, id.Fence.N)
 }
 
@@ -418,7 +420,7 @@ func short(p history.Payload) string {
 }
 
 // Query answers how many events are recorded. It waits like an episode if the program is slow.
-func (x *fakeExecutor) Query(ctx context.Context, q Inquiry) (QueryAnswer, error) {
+func (x *fakeExecutor) Query(ctx context.Context, q contract.Inquiry) (api.QueryAnswer, error) {
 	name, _, _ := strings.Cut(q.Execution.Name, ":")
 	x.mu.Lock()
 	unbound, gate := x.unbound(name, q.Execution.Version), x.slow[name]
@@ -427,20 +429,20 @@ func (x *fakeExecutor) Query(ctx context.Context, q Inquiry) (QueryAnswer, error
 		select {
 		case <-gate:
 		case <-ctx.Done():
-			return QueryAnswer{}, ctx.Err()
+			return api.QueryAnswer{}, ctx.Err()
 		}
 	}
 	past, err := q.Execution.History(ctx)
 	switch {
 	case unbound != nil:
-		return QueryAnswer{}, unbound
+		return api.QueryAnswer{}, unbound
 	case err != nil:
-		return QueryAnswer{}, err
+		return api.QueryAnswer{}, err
 	case q.Query == "refuse":
-		return QueryAnswer{Failure: &history.Failure{Message: "no"}}, nil
+		return api.QueryAnswer{Failure: &history.Failure{Message: "no"}}, nil
 	case q.Query != "events":
-		return QueryAnswer{}, fmt.Errorf("%w: query %q", ErrNoHandler, q.Query)
+		return api.QueryAnswer{}, fmt.Errorf("%w: query %q", contract.ErrNoHandler, q.Query)
 	}
 	x.note("query of %s: %d episodes", q.Execution.Key.Instance, q.Execution.Episodes)
-	return QueryAnswer{Result: history.Payload(fmt.Sprintf("%d events", len(past)))}, nil
+	return api.QueryAnswer{Result: history.Payload(fmt.Sprintf("%d events", len(past)))}, nil
 }

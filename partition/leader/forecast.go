@@ -5,14 +5,15 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Forecast says what an action would do. It changes nothing, and the loop does not wait for it. The answer is
-// linearizable. Errors: [ErrNotFound], and [ErrExists] if another instance has the ID of the child.
-func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast, err error) {
-	if err := validateTarget(req.Instance, RequestIdentity{}); err != nil {
+// linearizable. Errors: [api.ErrNotFound], and [api.ErrExists] if another instance has the ID of the child.
+func (l *Leader) Forecast(ctx context.Context, req api.ForecastRequest) (f api.Forecast, err error) {
+	if err := validateTarget(req.Instance, api.RequestIdentity{}); err != nil {
 		return f, err
 	}
 	rd := &l.loop.readers
@@ -27,8 +28,8 @@ func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast,
 			return f, ctx.Err()
 		}
 	}
-	in, err := rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, _ *Instance) error {
-		f = Forecast{Begun: rec.Status != history.Pending}
+	in, err := rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, _ *api.Instance) error {
+		f = api.Forecast{Begun: rec.Status != history.Pending}
 		switch req.Action {
 		case history.Raise:
 			f.Awaited = awaits(rec, req.Event)
@@ -52,7 +53,7 @@ func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast,
 	return f, err
 }
 
-func setObstacle(f *Forecast, refusal error) {
+func setObstacle(f *api.Forecast, refusal error) {
 	if refusal != nil {
 		f.Obstacle = refusal.Error()
 	}
@@ -73,7 +74,7 @@ func (rd *readers) refuseRaise(rec *partition.Record, name string) error {
 	return rd.cfg.Limits.refuseCount(rec, rec.Stored, history.Untaken{Name: name})
 }
 
-func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec *partition.Record, task int32, f *Forecast) error {
+func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec *partition.Record, task int32, f *api.Forecast) error {
 	value, err := s.Get(addr.ActivityKey(task))
 	if err != nil {
 		return err
@@ -93,17 +94,17 @@ func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec
 	return nil
 }
 
-func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr partition.Address, rec *partition.Record, req ForecastRequest, f *Forecast) (err error) {
+func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr partition.Address, rec *partition.Record, req api.ForecastRequest, f *api.Forecast) (err error) {
 	child := req.Child
 	if child != nil && !partition.IsWantedChild(rec, *child) {
-		return ErrExists
+		return api.ErrExists
 	}
 	if rec.IsClaiming() && child == nil {
 		if f.Rewind.Plan, err = partition.ReadClaims(s, addr, rec, req.Guard); err == nil {
 			_, err = moreDecisions(rec, req.Guard)
 		}
 	}
-	if rec.Status == history.Failed || child != nil && RewoundWithParent(rec.Status) {
+	if rec.Status == history.Failed || child != nil && api.RewoundWithParent(rec.Status) {
 		if refusal := refuseLargeRewind(&rd.cfg.Memory, rec); refusal != nil {
 			setObstacle(f, refusal)
 			return nil
@@ -121,7 +122,7 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 		o := partition.RewindOptions{Undone: req.Undone, Notes: findingsAbout(req.Found, rec).Notes, Guard: req.Guard, WithParent: child != nil}
 		f.Rewind, err = partition.ForecastRewind(counted, addr, rec, o)
 	}
-	if errors.Is(err, ErrNotRewindable) {
+	if errors.Is(err, api.ErrNotRewindable) {
 		setObstacle(f, err)
 		return nil
 	}

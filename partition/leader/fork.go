@@ -3,14 +3,15 @@ package leader
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition"
 )
 
-// Fork starts a fork. It returns when that is committed. Errors: [ErrExists], [ErrNotForkable], and
+// Fork starts a fork. It returns when that is committed. Errors: [api.ErrExists], [api.ErrNotForkable], and
 // those of all requests. A request that was answered before gets the same answer, even without Past.
-func (l *Leader) Fork(ctx context.Context, req ForkRequest) (StartAnswer, error) {
+func (l *Leader) Fork(ctx context.Context, req api.ForkRequest) (api.StartAnswer, error) {
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
-		return StartAnswer{}, err
+		return api.StartAnswer{}, err
 	}
 	c := &forkCommand{ForkRequest: req}
 	c.fork, c.problem = partition.ReadFork(req.Past, req.Payloads, req.Of)
@@ -18,7 +19,7 @@ func (l *Leader) Fork(ctx context.Context, req ForkRequest) (StartAnswer, error)
 }
 
 type forkCommand struct {
-	ForkRequest
+	api.ForkRequest
 	fork    *partition.Fork
 	problem error // why there is none
 }
@@ -29,10 +30,10 @@ func (r *forkCommand) do(l *loop, q *request, in *loadedInstance) error {
 	case err != nil:
 		return err
 	case in.record == nil && use.run != nil:
-		l.answers.conclude(q, StartAnswer{}, alreadyRan(use.run))
+		l.answers.conclude(q, api.StartAnswer{}, alreadyRan(use.run))
 		return nil
 	case in.record != nil:
-		l.answers.conclude(q, StartAnswer{Execution: in.record.StartedAs()}, ErrExists)
+		l.answers.conclude(q, api.StartAnswer{Execution: in.record.StartedAs()}, api.ErrExists)
 		return nil
 	case r.problem != nil:
 		q.done <- outcome{err: r.problem}
@@ -46,7 +47,7 @@ func (r *forkCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if err := l.episodes.fork(in, r); err != nil {
 		return err
 	}
-	l.answers.conclude(q, StartAnswer{Execution: r.Execution, Started: true}, nil)
+	l.answers.conclude(q, api.StartAnswer{Execution: r.Execution, Started: true}, nil)
 	return nil
 }
 

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
 // fork starts an instance with the first episodes of another one.
 func (s *story) fork(c storyCommand) {
-	page, err := s.leader.History(c.t.Context(), HistoryRequest{Instance: ref(c.arg(0))})
+	page, err := s.leader.History(c.t.Context(), api.HistoryRequest{Instance: ref(c.arg(0))})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -20,7 +21,7 @@ func (s *story) fork(c storyCommand) {
 		}
 	}
 	as, past := c.opt("as"), episodesOf(page.Events)
-	req := ForkRequest{
+	req := api.ForkRequest{
 		Instance: ref(as), Execution: history.ExecutionID("x-" + as), Of: history.InstanceID(c.arg(0)),
 		Past: past[:min(c.number("episodes"), len(past))], Identity: s.identity(c.t, c.opt),
 	}
@@ -51,9 +52,9 @@ func episodesOf(events []history.Event) (rows [][]byte) {
 func (g *gambler) fork() {
 	g.n++
 	of, part, l := ref(fmt.Sprint("i", g.rng.IntN(6))), g.rng.Float64(), g.s.leader
-	req := ForkRequest{Instance: ref(fmt.Sprint("f", g.rng.IntN(6))), Execution: history.ExecutionID(fmt.Sprint("x", g.n)), Of: of.ID}
+	req := api.ForkRequest{Instance: ref(fmt.Sprint("f", g.rng.IntN(6))), Execution: history.ExecutionID(fmt.Sprint("x", g.n)), Of: of.ID}
 	go func() {
-		page, err := l.History(context.Background(), HistoryRequest{Instance: of})
+		page, err := l.History(context.Background(), api.HistoryRequest{Instance: of})
 		if err != nil || len(page.Events) == 0 {
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/partition"
@@ -15,19 +16,19 @@ import (
 // room, and turns as if the disks were full. Each entry stores the state of the freeze, because the next leader may be
 // on a node that has not heard of it.
 
-// maxFreezeWaits bounds [FreezeAnswer].WaitsFor.
+// maxFreezeWaits bounds [api.FreezeAnswer].WaitsFor.
 const maxFreezeWaits = 3
 
 // FollowFreeze gives the partition a state of the freeze, unless it has a newer one. It may be repeated.
-func (l *Leader) FollowFreeze(ctx context.Context, req FreezeRequest) (FreezeAnswer, error) {
-	q := freezeQuestion{req.State, make(chan FreezeAnswer, 1)}
+func (l *Leader) FollowFreeze(ctx context.Context, req api.FreezeRequest) (api.FreezeAnswer, error) {
+	q := freezeQuestion{req.State, make(chan api.FreezeAnswer, 1)}
 	return askLoop(ctx, l, q, q.done)
 }
 
 // freezeQuestion is an input: a call of [Leader.FollowFreeze].
 type freezeQuestion struct {
 	state freeze.State
-	done  chan FreezeAnswer // capacity 1
+	done  chan api.FreezeAnswer // capacity 1
 }
 
 func (freezeQuestion) fail() {} // the caller sees the end of the leadership
@@ -39,7 +40,7 @@ func (q freezeQuestion) handle(l *loop) error {
 			return err
 		}
 	}
-	answer := FreezeAnswer{l.freeze, l.freezeWaitsFor()}
+	answer := api.FreezeAnswer{State: l.freeze, WaitsFor: l.freezeWaitsFor()}
 	l.state.open.needed = true
 	l.whenCommitted(func() { q.done <- answer })
 	return nil
@@ -77,7 +78,7 @@ func (l *loop) followFreeze(to freeze.State) {
 	switch {
 	case l.holdsTurns():
 		for _, in := range l.instances.loaded {
-			in.refuseQueries(ErrFrozen)
+			in.refuseQueries(api.ErrFrozen)
 		}
 	case held && !l.holdsAttempts():
 		l.thawed = l.now
@@ -104,7 +105,7 @@ func (ac *activities) endOverdue() error {
 	return nil
 }
 
-// freezeWaitsFor returns [FreezeAnswer].WaitsFor.
+// freezeWaitsFor returns [api.FreezeAnswer].WaitsFor.
 func (l *loop) freezeWaitsFor() (some []string) {
 	if l.freeze.Stage == freeze.Frozen && len(l.answers.pending) > 0 { // of attempts that were canceled or lost
 		return []string{fmt.Sprintf("partition %d stores its last requests", l.cfg.Partition)}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -36,7 +37,7 @@ func (bp *backpressure) hasRoom(b backlog) bool {
 
 // markFull notes a full entity. It counts as full until [backpressure.updateFull] hears
 // that it has room.
-func (bp *backpressure) markFull(ref InstanceRef, b backlog) {
+func (bp *backpressure) markFull(ref api.InstanceRef, b backlog) {
 	full := bp.full[ref]
 	if full == nil {
 		full = &fullEntity{}
@@ -59,12 +60,12 @@ func (bp *backpressure) markIfFull(in *loadedInstance) {
 // releaseIfRoom releases the senders of an entity of this partition if it has room again.
 func (bp *backpressure) releaseIfRoom(in *loadedInstance) {
 	if bp.full[in.ref] != nil && bp.hasRoom(backlogOf(in)) {
-		bp.updateFull([]InstanceRef{in.ref}, nil)
+		bp.updateFull([]api.InstanceRef{in.ref}, nil)
 	}
 }
 
 // appendIfFull appends an entity of this partition to all, if it is full and not there yet.
-func (bp *backpressure) appendIfFull(all []FullEntity, ref InstanceRef) []FullEntity {
+func (bp *backpressure) appendIfFull(all []FullEntity, ref api.InstanceRef) []FullEntity {
 	full := bp.full[ref]
 	if full == nil || slices.ContainsFunc(all, func(other FullEntity) bool { return other.Entity == ref }) {
 		return all
@@ -73,7 +74,7 @@ func (bp *backpressure) appendIfFull(all []FullEntity, ref InstanceRef) []FullEn
 }
 
 // fullAmong returns those of the given entities of this partition that have no room.
-func (bp *backpressure) fullAmong(refs []InstanceRef) ([]FullEntity, error) {
+func (bp *backpressure) fullAmong(refs []api.InstanceRef) ([]FullEntity, error) {
 	var all []FullEntity
 	for _, ref := range refs {
 		if !ref.ID.IsEntity() {
@@ -111,10 +112,10 @@ func (bp *backpressure) entitiesDue() time.Duration {
 // askForRoom asks the partitions of full entities which of them have room again.
 func (bp *backpressure) askForRoom() error {
 	bp.askAt = bp.uptime + askInterval
-	refs := slices.SortedFunc(maps.Keys(bp.full), func(a, b InstanceRef) int {
+	refs := slices.SortedFunc(maps.Keys(bp.full), func(a, b api.InstanceRef) int {
 		return cmp.Or(cmp.Compare(a.Hub, b.Hub), cmp.Compare(a.ID, b.ID))
 	})
-	byPartition := make(map[uint32][]InstanceRef)
+	byPartition := make(map[uint32][]api.InstanceRef)
 	for _, ref := range refs {
 		to := bp.partitionOf(ref)
 		if len(byPartition[to]) < maxAsked { // the others follow when some of these have room
@@ -144,7 +145,7 @@ func (bp *backpressure) askForRoom() error {
 // roomReply is an input: which entities of another partition are still full.
 type roomReply struct {
 	lane   *outLane
-	asked  []InstanceRef
+	asked  []api.InstanceRef
 	answer LaneAnswer
 	err    error
 }
@@ -161,8 +162,8 @@ func (r *roomReply) handle(l *loop) error {
 
 // updateFull takes the answer to a question: which of the entities that it asked about are
 // still full. The senders of the others are tried again.
-func (bp *backpressure) updateFull(asked []InstanceRef, still []FullEntity) {
-	isStill := make(map[InstanceRef]bool, len(still))
+func (bp *backpressure) updateFull(asked []api.InstanceRef, still []FullEntity) {
+	isStill := make(map[api.InstanceRef]bool, len(still))
 	for _, e := range still {
 		isStill[e.Entity] = true
 		bp.markFull(e.Entity, backlog{e.Waiting, e.Bytes})

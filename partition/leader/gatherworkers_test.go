@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -65,7 +66,7 @@ func TestWorkerGathering(t *testing.T) {
 }
 
 func TestMissingAnswers(t *testing.T) {
-	onWorker, jobOnWorker := &result{ActivityResult: ActivityResult{OnWorker: true}}, &job{awaited: true}
+	onWorker, jobOnWorker := &result{ActivityResult: contract.ActivityResult{OnWorker: true}}, &job{awaited: true}
 	for name, c := range map[string]struct {
 		missing missingAnswers
 		inputs  []input // only the last one wakes the loop
@@ -120,7 +121,7 @@ func TestEpisodeOnAWorkerStartsWithoutAGoroutine(t *testing.T) {
 	s.loop.episodes.useGoroutines()
 	var answer func()
 	s.loop.cfg.Workers = workersOf("echo")
-	s.loop.cfg.StartEpisode = func(ctx context.Context, req EpisodeRequest, done func(history.Episode, error)) bool {
+	s.loop.cfg.StartEpisode = func(ctx context.Context, req contract.EpisodeRequest, done func(history.Episode, error)) bool {
 		answer = func() { done(s.loop.cfg.Executor.Episode(ctx, req)) }
 		return true
 	}
@@ -135,7 +136,7 @@ func TestEpisodeOnAWorkerStartsWithoutAGoroutine(t *testing.T) {
 // onGoWorker says that a Go worker has run each episode.
 type onGoWorker struct{ Executor }
 
-func (w onGoWorker) Episode(ctx context.Context, req EpisodeRequest) (history.Episode, error) {
+func (w onGoWorker) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	episode, err := w.Executor.Episode(ctx, req)
 	episode.OnGoWorker = true
 	return episode, err

@@ -3,6 +3,7 @@ package leader
 import (
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -20,7 +21,7 @@ func TestSlowCodeOnGoWorkersStopsOnlyItsTaskHub(t *testing.T) {
 	ep := &episodes{base: &base{}, slowNames: make(map[string]*slowJobs)}
 	ep.cfg.Workers, ep.cfg.Limits.Episodes = goWorkersIn{hubs: map[history.TaskHub]bool{"hangs": true, "other": true}}, 1
 	in := func(hub history.TaskHub) *loadedInstance {
-		return &loadedInstance{ref: InstanceRef{hub, "i"}, addr: partition.Address{Hub: hub, ID: "i"}, record: &partition.Record{Name: "order"}}
+		return &loadedInstance{ref: api.InstanceRef{Hub: hub, ID: "i"}, addr: partition.Address{Hub: hub, ID: "i"}, record: &partition.Record{Name: "order"}}
 	}
 	ep.slowNames[ep.codeOf(in("hangs"), "order")] = &slowJobs{running: 1}
 	for hub, want := range map[history.TaskHub]bool{"hangs": false, "other": true, "on nodes": true} {

@@ -4,7 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -49,11 +51,11 @@ type grace struct {
 
 func (g grace) bytes() int { return 256 + 2*len(g.Address.ID) + len(g.Step.Name) + len(g.Step.Child) }
 
-func (g grace) activity() AttemptID {
+func (g grace) activity() contract.AttemptID {
 	if g.Step.Child != "" {
-		return AttemptID{Hub: g.Address.Hub, Instance: g.Step.Child, TaskID: history.NoID}
+		return contract.AttemptID{Hub: g.Address.Hub, Instance: g.Step.Child, TaskID: history.NoID}
 	}
-	return AttemptID{Hub: g.Address.Hub, Instance: g.Address.ID, TaskID: g.Step.TaskID}
+	return contract.AttemptID{Hub: g.Address.Hub, Instance: g.Address.ID, TaskID: g.Step.TaskID}
 }
 
 // watch watches a timer if it is a grace. It does no harm to watch one twice.
@@ -92,7 +94,7 @@ func (ts *timers) gracesDue() time.Duration {
 // askForFunctions begins a round for the graces at the front of the line.
 func (ts *timers) askForFunctions() error {
 	gs := &ts.graces
-	ids := make([]AttemptID, min(len(gs.line), gracesPerRound))
+	ids := make([]contract.AttemptID, min(len(gs.line), gracesPerRound))
 	for i := range ids {
 		ids[i] = gs.line[i].activity()
 	}
@@ -186,7 +188,7 @@ func (ts *timers) fireEarly(t partition.Timer) error {
 		}
 		return ts.proposeIfFull()
 	}
-	in, err := ts.instances.load(InstanceRef{t.Address.Hub, t.Address.ID})
+	in, err := ts.instances.load(api.InstanceRef{Hub: t.Address.Hub, ID: t.Address.ID})
 	if err != nil {
 		return err
 	}

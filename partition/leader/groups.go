@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -21,7 +22,7 @@ const (
 func BoundGroups(groups map[string]int64, by history.GroupBy) error {
 	if by != history.GroupByFailure {
 		if len(groups) > maxGroups {
-			return fmt.Errorf("%w: the orchestrations have more than %d groups; count fewer of them, for example those with one name", ErrInvalid, maxGroups)
+			return fmt.Errorf("%w: the orchestrations have more than %d groups; count fewer of them, for example those with one name", api.ErrInvalid, maxGroups)
 		}
 		return nil
 	}

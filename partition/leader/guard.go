@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
@@ -60,14 +61,14 @@ func (ep *episodes) forgetOldOutcomes(in *loadedInstance, j *job) {
 	}
 }
 
-// moreDecisions returns the guard of a run that claims its steps after a further rewind, or an [ErrNotRewindable].
+// moreDecisions returns the guard of a run that claims its steps after a further rewind, or an [api.ErrNotRewindable].
 func moreDecisions(r *partition.Record, more *history.Guard) (*history.Guard, error) {
 	if more = more.With(); more.From != "" {
-		return nil, fmt.Errorf("%w: it has gone back already; to go on without a failed step, keep its failure", ErrNotRewindable)
+		return nil, fmt.Errorf("%w: it has gone back already; to go on without a failed step, keep its failure", api.ErrNotRewindable)
 	}
 	all := r.Guard().With(more.Decisions...)
 	if err := all.Validate(); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNotRewindable, err)
+		return nil, fmt.Errorf("%w: %w", api.ErrNotRewindable, err)
 	}
 	return all, nil
 }
@@ -76,7 +77,7 @@ func moreDecisions(r *partition.Record, more *history.Guard) (*history.Guard, er
 func (r *rewindCommand) decide(l *loop, q *request, in *loadedInstance) error {
 	all, err := moreDecisions(in.record, r.Guard)
 	if err != nil {
-		l.answer(q, StartAnswer{}, err)
+		l.answer(q, api.StartAnswer{}, err)
 		return nil
 	}
 	if in.job != nil && in.job.queries == nil && in.record.Parked.Cause == partition.NeedsDecision { // a trial
@@ -91,7 +92,7 @@ func (r *rewindCommand) decide(l *loop, q *request, in *loadedInstance) error {
 	if err := l.episodes.ensureTurn(in); err != nil {
 		return err
 	}
-	l.answers.conclude(q, StartAnswer{}, nil)
+	l.answers.conclude(q, api.StartAnswer{}, nil)
 	return nil
 }
 

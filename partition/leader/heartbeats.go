@@ -1,7 +1,9 @@
 package leader
 
 import (
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -10,7 +12,7 @@ import (
 // done is called once, from any goroutine. It gets those attempts that are no longer needed,
 // when the progress of the others is committed. After an error, the node sends the
 // heartbeats again, to the leader of that time.
-func (l *Leader) Heartbeats(all []Heartbeat, done func(unwanted []AttemptID, err error)) {
+func (l *Leader) Heartbeats(all []contract.Heartbeat, done func(unwanted []contract.AttemptID, err error)) {
 	done = once(&l.callbacks, done)
 	if err := l.loop.inputs.push(&heartbeats{all, done}, resultInputs); err != nil {
 		done(nil, err)
@@ -19,14 +21,14 @@ func (l *Leader) Heartbeats(all []Heartbeat, done func(unwanted []AttemptID, err
 
 // heartbeats is an input: which attempts still run on a node.
 type heartbeats struct {
-	all  []Heartbeat
-	done func(unwanted []AttemptID, err error)
+	all  []contract.Heartbeat
+	done func(unwanted []contract.AttemptID, err error)
 }
 
-func (h *heartbeats) fail() { h.done(nil, ErrNotLeading) }
+func (h *heartbeats) fail() { h.done(nil, api.ErrNotLeading) }
 
 func (h *heartbeats) handle(l *loop) error {
-	var unwanted []AttemptID
+	var unwanted []contract.AttemptID
 	wrote := false
 	for _, beat := range h.all {
 		id := beat.Attempt

@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -13,26 +14,26 @@ const historyPageBytes = 1 << 20
 func anyEvent(history.Event) bool { return true }
 
 // History reads a page of an execution's history. The answer is linearizable.
-func (l *Leader) History(ctx context.Context, req HistoryRequest) (HistoryPage, error) {
+func (l *Leader) History(ctx context.Context, req api.HistoryRequest) (api.HistoryPage, error) {
 	if err := l.loop.readers.confirm(ctx); err != nil {
-		return HistoryPage{}, err
+		return api.HistoryPage{}, err
 	}
 	addr := partition.NewAddress(l.loop.cfg.Partition, req.Instance.Hub, req.Instance.ID)
-	var page HistoryPage
+	var page api.HistoryPage
 	err := l.loop.readers.snapshotWithin(ctx, func(s partition.Reader) error {
-		page = HistoryPage{}
+		page = api.HistoryPage{}
 		rec, err := partition.ReadRecord(s, addr)
 		if err != nil {
 			return err
 		}
 		if rec == nil || rec.Entity != nil || !req.Earlier && req.Execution != "" && req.Execution != rec.Execution {
-			return ErrNotFound
+			return api.ErrNotFound
 		}
 		if err := req.Run.Check(rec.StartedAs()); err != nil {
 			return err
 		}
 		if rec = rec.Of(req.Execution); rec == nil {
-			return ErrNotFound
+			return api.ErrNotFound
 		}
 		if page.Execution, page.Writer, page.Home = rec.Execution, rec.Writer, rec.Home; rec.Place != nil {
 			page.QueueAge = rec.QueueAge()

@@ -3,17 +3,18 @@ package leader
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // HubCounts counts the orchestrations of task hubs. It reads only counts. The answer is
 // linearizable.
-func (l *Leader) HubCounts(ctx context.Context, req HubCountsRequest) (map[history.TaskHub]HubCount, error) {
+func (l *Leader) HubCounts(ctx context.Context, req api.HubCountsRequest) (map[history.TaskHub]api.HubCount, error) {
 	if err := l.loop.readers.confirm(ctx); err != nil {
 		return nil, err
 	}
-	counts := make(map[history.TaskHub]HubCount)
+	counts := make(map[history.TaskHub]api.HubCount)
 	err := l.loop.readers.state.readSnapshot(func(s partition.Reader) error {
 		err := partition.ReadTallies(s, l.loop.cfg.Partition, req.Hub, func(list partition.List, t partition.Tally) (bool, error) {
 			c := counts[list.Hub]
@@ -43,7 +44,7 @@ func (l *Leader) HubCounts(ctx context.Context, req HubCountsRequest) (map[histo
 }
 
 // OpenInstances counts the orchestrations of each task hub that have not ended. It reads only the applied counts,
-// and waits for no other replica. Error: [ErrNotLeading].
+// and waits for no other replica. Error: [api.ErrNotLeading].
 func (l *Leader) OpenInstances() (map[history.TaskHub]int64, error) {
 	open := make(map[history.TaskHub]int64)
 	err := l.loop.readers.state.readSnapshot(func(s partition.Reader) error {

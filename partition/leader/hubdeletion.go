@@ -3,6 +3,7 @@ package leader
 import (
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/background"
 	"github.com/reprise-run/reprise/partition"
@@ -124,7 +125,7 @@ func (d *hubDeletion) clearSome(hub history.TaskHub) (done int, err error) {
 
 // endSome terminates orchestrations that have not ended, and returns how many.
 func (d *hubDeletion) endSome(hub history.TaskHub) (int, error) {
-	var page []InstanceRef
+	var page []api.InstanceRef
 	err := partition.ReadTallies(&d.state, d.cfg.Partition, hub, func(l partition.List, _ partition.Tally) (bool, error) {
 		if l.Listing.Status().Ended() {
 			return true, nil
@@ -132,7 +133,7 @@ func (d *hubDeletion) endSome(hub history.TaskHub) (int, error) {
 		from, to := partition.ListRange(d.cfg.Partition, l, history.ListPosition{})
 		err := partition.Scan(&d.state, from, to, func(key, _ []byte) (bool, error) {
 			_, p, err := partition.ParseListKey(key)
-			page = append(page, InstanceRef{hub, p.ID})
+			page = append(page, api.InstanceRef{Hub: hub, ID: p.ID})
 			return len(page) < purgedAtOnce, err
 		})
 		return len(page) < purgedAtOnce, err
@@ -187,9 +188,9 @@ func (d *hubDeletion) purgeSome(hub history.TaskHub) (purged int, err error) {
 // deleteEntities deletes entities that do not run, and returns how many. What waits for them is dropped:
 // their code may be gone, or schedule the next operation for ever.
 func (d *hubDeletion) deleteEntities(hub history.TaskHub) (int, error) {
-	var page []InstanceRef
+	var page []api.InstanceRef
 	err := partition.ListEntities(&d.state, d.cfg.Partition, hub, "", "", func(a partition.Address) (bool, error) {
-		page = append(page, InstanceRef{hub, a.ID})
+		page = append(page, api.InstanceRef{Hub: hub, ID: a.ID})
 		return len(page) < purgedAtOnce, nil
 	})
 	if err != nil {
@@ -210,7 +211,7 @@ func (d *hubDeletion) deleteEntities(hub history.TaskHub) (int, error) {
 }
 
 // each calls do with instances while the log has room, and returns how often that was true.
-func (d *hubDeletion) each(refs []InstanceRef, do func(*loadedInstance) (bool, error)) (done int, err error) {
+func (d *hubDeletion) each(refs []api.InstanceRef, do func(*loadedInstance) (bool, error)) (done int, err error) {
 	for _, ref := range refs {
 		if d.logBusy() {
 			return done, nil

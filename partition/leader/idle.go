@@ -19,7 +19,7 @@ const idleLevel = 8
 // idleSlack is how long an interrupted function has to return, before people are told.
 const idleSlack = time.Minute
 
-// idleLimit returns [ActivityTask].IdleLimit. There is none with [Config].Dev, where code may stand at a breakpoint.
+// idleLimit returns [contract.ActivityTask].IdleLimit. There is none with [Config].Dev, where code may stand at a breakpoint.
 func (ac *activities) idleLimit(row *partition.Activity, scheduled *history.TaskScheduled) time.Duration {
 	if ac.cfg.Dev || atMostOnce(row) || !contract.MayHang(row.Name, scheduled.Timeout, row.Options) || ac.cfg.formatLevel() < idleLevel {
 		return 0
@@ -50,7 +50,7 @@ func (rd *readers) addIdle(cs *causes, rec *partition.Record) {
 
 // idleAttempt returns the zero value unless an attempt runs, and is idle or follows one that was.
 func (rd *readers) idleAttempt(s partition.Reader, addr partition.Address, rec *partition.Record, taskID int32) (idle partition.IdleAttempt, err error) {
-	run, runs := rd.attempts.find(AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: rec.Execution, TaskID: taskID})
+	run, runs := rd.attempts.find(contract.AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: rec.Execution, TaskID: taskID})
 	if !runs || rd.cfg.Dev {
 		return idle, nil
 	}

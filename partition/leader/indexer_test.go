@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -53,8 +54,8 @@ func backfillThroughCrashes(t *testing.T, listed bool) {
 			}
 			synctest.Wait()
 		}
-		start := func(n int) StartRequest {
-			return StartRequest{
+		start := func(n int) api.StartRequest {
+			return api.StartRequest{
 				Instance: ref(fmt.Sprint("i", n)), Name: "echo", Execution: history.ExecutionID(fmt.Sprint("x", n)),
 				Tags: map[string]string{"odd": fmt.Sprint(n % 2), "long": strings.Repeat("x", backfillBytes/8)},
 			}
@@ -94,7 +95,7 @@ func backfillThroughCrashes(t *testing.T, listed bool) {
 				t.Fatalf("after page %d: %+v; want complete lists, and a pause after the first page of the index", page, meta)
 			}
 			must(s.leader.Start(t.Context(), start(all+page)))
-			must(s.leader.Purge(t.Context(), PurgeRequest{Instance: ref(fmt.Sprint("i", page))}))
+			must(s.leader.Purge(t.Context(), api.PurgeRequest{Instance: ref(fmt.Sprint("i", page))}))
 			s.crash()
 		}
 		check()

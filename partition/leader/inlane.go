@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -55,7 +56,7 @@ func (ls *lanes) inLane(from uint32) (*inLane, error) {
 // Deliver takes a run of messages from another partition. It does not block. done is called
 // once, from any goroutine, with the number up to which the lane is recorded and committed.
 // If it is lower than the number of the run's last message, the sender sends the rest again.
-// After an error ([ErrOverloaded], [ErrNotLeading]), it sends the whole run again.
+// After an error ([api.ErrOverloaded], [api.ErrNotLeading]), it sends the whole run again.
 func (l *Leader) Deliver(run LaneRun, done func(LaneAnswer, error)) {
 	done = once(&l.callbacks, done)
 	if err := l.loop.inputs.push(&laneDelivery{LaneRun: run, done: done}, laneInputs); err != nil {
@@ -70,7 +71,7 @@ type laneDelivery struct {
 	full []FullEntity // among those that the messages have signaled so far
 }
 
-func (d *laneDelivery) fail() { d.done(LaneAnswer{}, ErrNotLeading) }
+func (d *laneDelivery) fail() { d.done(LaneAnswer{}, api.ErrNotLeading) }
 
 func (d *laneDelivery) handle(l *loop) error {
 	if l.mustCut(d.Cut, d) {
@@ -91,7 +92,7 @@ func (d *laneDelivery) handle(l *loop) error {
 		return nil
 	}
 	if len(lane.calls) >= maxLaneCalls || len(lane.held) >= 2*maxRunsInFlight {
-		d.done(LaneAnswer{}, ErrOverloaded)
+		d.done(LaneAnswer{}, api.ErrOverloaded)
 		return nil
 	}
 	lane.held = append(lane.held, d)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
@@ -68,7 +69,7 @@ func TestEventForNextRunLeavesNoGap(t *testing.T) {
 	}
 	s.log.commit(1)
 	s.step()
-	in, err := s.loop.readers.status(StatusRequest{Instance: ref("a")})
+	in, err := s.loop.readers.status(api.StatusRequest{Instance: ref("a")})
 	s.expect("error of the status", err, nil)
 	s.expect("the committed run", in.Name, "sleep:1h")
 	s.expect("recorded messages", recorded, uint64(2))

@@ -3,6 +3,7 @@ package leader
 import (
 	"sync"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/chans"
 )
 
@@ -45,8 +46,8 @@ func newInputQueue(l Limits) *inputQueue {
 	return q
 }
 
-// push hands an input to the loop. It fails with [ErrOverloaded] if too many of its kind wait,
-// and with [ErrNotLeading] if the loop has ended. Then the caller keeps the input.
+// push hands an input to the loop. It fails with [api.ErrOverloaded] if too many of its kind wait,
+// and with [api.ErrNotLeading] if the loop has ended. Then the caller keeps the input.
 func (q *inputQueue) push(i input, kind inputKind) error {
 	if kind == requestInputs && isManagement(i) {
 		kind = managementInputs
@@ -54,14 +55,14 @@ func (q *inputQueue) push(i input, kind inputKind) error {
 	q.mu.Lock()
 	if q.closed {
 		q.mu.Unlock()
-		return ErrNotLeading
+		return api.ErrNotLeading
 	}
 	if limit := q.limits[kind]; limit > 0 && q.counts[kind] >= limit {
 		q.mu.Unlock()
 		if _, ok := i.(*request); ok && kind == requestInputs {
 			return overloaded("too many requests wait for the leader", 0)
 		}
-		return ErrOverloaded // a caller may have done a part of its work, such as the root of a tree
+		return api.ErrOverloaded // a caller may have done a part of its work, such as the root of a tree
 	}
 	q.counts[kind]++
 	q.items = append(q.items, i)

@@ -3,6 +3,8 @@ package leader
 import (
 	"errors"
 	"testing"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 func TestManagementHasRoomOfItsOwn(t *testing.T) {
@@ -14,17 +16,17 @@ func TestManagementHasRoomOfItsOwn(t *testing.T) {
 		}
 	}
 	for _, work := range []command{&startCommand{}, &raiseCommand{}, &signalCommand{}, &updateCommand{}} {
-		if refusal, ok := errors.AsType[*OverloadError](push(work)); !ok || refusal.RetryAfter <= 0 {
+		if refusal, ok := errors.AsType[*api.OverloadError](push(work)); !ok || refusal.RetryAfter <= 0 {
 			t.Errorf("%T: %v", work, refusal)
 		}
 	}
-	for _, relief := range []command{&terminateCommand{}, &suspendCommand{}, &cancelCommand{}, &startCommand{StartRequest: StartRequest{Instance: InstanceRef{Hub: jobsHub}}}} {
+	for _, relief := range []command{&terminateCommand{}, &suspendCommand{}, &cancelCommand{}, &startCommand{StartRequest: api.StartRequest{Instance: api.InstanceRef{Hub: jobsHub}}}} {
 		if err := push(relief); err != nil {
 			t.Errorf("%T: %v", relief, err)
 		}
 	}
 	// It may be a part of a recursive termination, so the error must not say that nothing was done.
-	if err := push(&terminateCommand{}); err != ErrOverloaded {
+	if err := push(&terminateCommand{}); err != api.ErrOverloaded {
 		t.Errorf("beyond that room: %v", err)
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -21,7 +23,7 @@ type instances struct {
 	answers    *answers
 	tracer     *tracer
 
-	loaded      map[InstanceRef]*loadedInstance
+	loaded      map[api.InstanceRef]*loadedInstance
 	idle        *list.List        // of *loadedInstance; the one that is idle for longest comes first
 	idleBytes   int               // their memory
 	maybeIdle   []*loadedInstance // may have nothing left to do since this step
@@ -37,8 +39,8 @@ type instances struct {
 
 	bytes, reported int64 // the memory of all loaded instances, and what the pool knows of it
 
-	prepared   *pendingPurge // while the purger has the loop decide on it, if what it has read still holds
-	lastLoaded InstanceRef   // for the report of a panic
+	prepared   *pendingPurge   // while the purger has the loop decide on it, if what it has read still holds
+	lastLoaded api.InstanceRef // for the report of a panic
 }
 
 // waitingInstance is an instance that waits until some time has passed.
@@ -51,7 +53,7 @@ type waitingInstance struct {
 // newest turn, which may not be committed yet, so nothing of it may leave the loop except
 // through the effects of an entry.
 type loadedInstance struct {
-	ref    InstanceRef
+	ref    api.InstanceRef
 	addr   partition.Address
 	record *partition.Record // nil: there is no such instance
 	// fresh is set until the record is written for the first time. The message that starts the
@@ -110,7 +112,7 @@ type loadedInstance struct {
 	wokenIn *turnQueue
 	// probe is set if the instance is tried for all instances that wait for the same name.
 	probe bool
-	// suspect is set after an [ErrSuspect].
+	// suspect is set after an [contract.ErrSuspect].
 	suspect suspectPace
 
 	// entity holds what only entities have, such as their messages. Nil: an orchestration.
@@ -153,7 +155,7 @@ func (is *instances) recover() {
 
 // load returns an instance, and reads its record if it is not in memory. The record is nil if
 // there is no such instance.
-func (is *instances) load(ref InstanceRef) (*loadedInstance, error) {
+func (is *instances) load(ref api.InstanceRef) (*loadedInstance, error) {
 	is.lastLoaded = ref
 	if in := is.loaded[ref]; in != nil {
 		if in.idle != nil {
@@ -254,8 +256,8 @@ func (is *instances) unloadIfIdle(in *loadedInstance) {
 }
 
 // key names the present execution of an instance for executors.
-func (is *instances) key(in *loadedInstance) ExecutionKey {
-	return ExecutionKey{
+func (is *instances) key(in *loadedInstance) contract.ExecutionKey {
+	return contract.ExecutionKey{
 		Partition: is.cfg.Partition, Epoch: is.epoch,
 		Hub: in.ref.Hub, Instance: in.ref.ID, Execution: in.record.Execution,
 	}

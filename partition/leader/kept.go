@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
-// keptOf returns [EpisodeRequest].Kept for an instance as it is now. The function reads the applied rows, and takes
+// keptOf returns [contract.EpisodeRequest].Kept for an instance as it is now. The function reads the applied rows, and takes
 // the changes that are not applied yet from memory. Nothing else changes these rows while the episode runs.
 func (ep *episodes) keptOf(in *loadedInstance) func(context.Context) ([]history.KeptDecision, error) {
 	if !in.record.MayRepeat() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -17,7 +18,7 @@ import (
 // LateSurvey is called after [Dispatcher].Survey. It calls report with the attempts that workers have claimed
 // since, and with the task hubs whose workers may still claim some. It reports at once, and then until no task hub
 // is left or ctx is done. It never adds a task hub to its first report.
-type LateSurvey func(ctx context.Context, partition uint32, epoch uint64, report func(found []AttemptID, awaited []history.TaskHub))
+type LateSurvey func(ctx context.Context, partition uint32, epoch uint64, report func(found []contract.AttemptID, awaited []history.TaskHub))
 
 // lateSurvey is the state of the survey for the task hubs with missing workers.
 type lateSurvey struct {
@@ -39,7 +40,7 @@ func (l *Leader) survey(ctx context.Context) {
 		push(surveyResult(first))
 		return
 	}
-	cfg.LateSurvey(ctx, cfg.Partition, epoch, func(found []AttemptID, awaited []history.TaskHub) {
+	cfg.LateSurvey(ctx, cfg.Partition, epoch, func(found []contract.AttemptID, awaited []history.TaskHub) {
 		push(lateResult{append(first, found...), awaited})
 		first = nil
 	})
@@ -76,7 +77,7 @@ func (rc *activityRecovery) mayBeFound(hub history.TaskHub, row *partition.Activ
 }
 
 // adoptByResult adopts an attempt whose result has come before the late survey has reported it.
-func (rc *activityRecovery) adoptByResult(in *loadedInstance, id AttemptID) error {
+func (rc *activityRecovery) adoptByResult(in *loadedInstance, id contract.AttemptID) error {
 	if !slices.Contains(rc.late.awaited, id.Hub) || id.Fence.Epoch >= rc.epoch || in.attempts[id.TaskID] != nil || rc.lostBeforeSurvey[id] {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -26,7 +27,7 @@ func (l *lateTimers) exist() bool { return len(l.first) > 0 || l.rest != "" }
 // queueOf returns the queue of a timer's instance. It does not load the instance, whose turn may be far off.
 func (ts *timers) queueOf(t partition.Timer) (q *turnQueue, err error) {
 	var r *partition.Record
-	if in := ts.instances.loaded[InstanceRef{t.Address.Hub, t.Address.ID}]; in != nil {
+	if in := ts.instances.loaded[api.InstanceRef{Hub: t.Address.Hub, ID: t.Address.ID}]; in != nil {
 		r = in.record
 	} else if r, err = partition.ReadRecord(&ts.state, t.Address); err != nil {
 		return nil, err
@@ -159,7 +160,7 @@ func (ts *timers) noteShort(t partition.Timer) {
 	if few || len(ts.short) >= ts.limit || t.Due.Sub(ts.now) > shortTimer {
 		return
 	}
-	in := ts.instances.loaded[InstanceRef{t.Address.Hub, t.Address.ID}]
+	in := ts.instances.loaded[api.InstanceRef{Hub: t.Address.Hub, ID: t.Address.ID}]
 	if in != nil && in.record != nil && !ts.instances.runnable.queueOf(in.ref.Hub, in.record.Name).late.exist() {
 		heap.Push(&ts.short, loadedTimer{string(t.Key()), t})
 	}
@@ -200,7 +201,7 @@ func (ts *timers) fireShort() error {
 
 // overtake fires a timer before the heap does, unless its instance has an earlier one.
 func (ts *timers) overtake(q *turnQueue, t loadedTimer) error {
-	in, err := ts.instances.load(InstanceRef{t.timer.Address.Hub, t.timer.Address.ID})
+	in, err := ts.instances.load(api.InstanceRef{Hub: t.timer.Address.Hub, ID: t.timer.Address.ID})
 	if err != nil || in.record == nil || in.entity != nil || in.record.Limited > 0 || in.record.Timers > maxCauses {
 		return err
 	}

@@ -6,12 +6,13 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Leader leads a partition for one epoch. Any goroutine may call its methods, before, during
-// and after [Leader.Run]. Requests wait until Run begins, and fail with [ErrNotLeading] after
+// and after [Leader.Run]. Requests wait until Run begins, and fail with [api.ErrNotLeading] after
 // it has returned.
 type Leader struct {
 	loop      *loop
@@ -74,12 +75,12 @@ func (l *Leader) end() {
 // from any goroutine, perhaps before Complete returns:
 //
 //   - nil: the result is committed. The node may forget it.
-//   - [ErrStale]: the attempt is certainly not wanted any more. The node may forget the result.
-//   - any other error, such as [ErrNotLeading] or [ErrOverloaded]: the node keeps the result
+//   - [api.ErrStale]: the attempt is certainly not wanted any more. The node may forget the result.
+//   - any other error, such as [api.ErrNotLeading] or [api.ErrOverloaded]: the node keeps the result
 //     and sends it again later, to the leader of that time.
 //
 // A node that has seen a higher epoch must ignore the answer of this leader.
-func (l *Leader) Complete(r ActivityResult, recorded func(error)) {
+func (l *Leader) Complete(r contract.ActivityResult, recorded func(error)) {
 	recorded = onceWithoutAnswer(&l.callbacks, recorded)
 	if err := l.loop.inputs.push(&result{r, recorded}, resultInputs); err != nil {
 		recorded(err)
@@ -89,13 +90,13 @@ func (l *Leader) Complete(r ActivityResult, recorded func(error)) {
 // AttemptsLost says that the node that ran these attempts, or may have begun them, is dead.
 // The leader dispatches the activities again with a higher fence; a lost attempt does not count
 // as a failed one. An activity that may run at most once fails.
-func (l *Leader) AttemptsLost(node string, ids []AttemptID) {
+func (l *Leader) AttemptsLost(node string, ids []contract.AttemptID) {
 	_ = l.loop.inputs.push(lostAttempts{node, ids}, internalInputs) // after the end, the next leader asks the nodes
 }
 
 // AttemptsRefused says that nodes did not begin these attempts. The leader dispatches the
 // activities again with a higher fence.
-func (l *Leader) AttemptsRefused(ids []AttemptID) {
+func (l *Leader) AttemptsRefused(ids []contract.AttemptID) {
 	_ = l.loop.inputs.push(refusedAttempts(ids), internalInputs) // after the end, the next leader asks the nodes
 }
 

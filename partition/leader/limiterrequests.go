@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -14,19 +15,19 @@ import (
 // The default and the largest length of a page of keys.
 const limiterKeysPerPage, maxLimiterKeysPerPage = 100, 1000
 
-// noLimiterError is an [ErrNotFound] with the name of a limiter.
+// noLimiterError is an [api.ErrNotFound] with the name of a limiter.
 type noLimiterError string
 
 func (e noLimiterError) Error() string {
 	return fmt.Sprintf("no limiter %q: it exists once an activity has used it, or an operator has set it", string(e))
 }
 
-func (noLimiterError) Unwrap() error { return ErrNotFound }
+func (noLimiterError) Unwrap() error { return api.ErrNotFound }
 
 // Limiters lists limiters, in no useful order. It sees everything that was committed before the call.
-func (l *Leader) Limiters(ctx context.Context, req LimitersRequest) ([]history.LimiterState, error) {
+func (l *Leader) Limiters(ctx context.Context, req api.LimitersRequest) ([]history.LimiterState, error) {
 	if err := history.ValidateTaskHub(req.Hub); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return readLimiters(ctx, l, func(ls *limiters) (all []history.LimiterState, err error) {
 		err = partition.ScanLimiters(&ls.state, ls.cfg.Partition, req.Hub, func(a partition.Address, lim partition.Limiter) bool {
@@ -37,11 +38,11 @@ func (l *Leader) Limiters(ctx context.Context, req LimitersRequest) ([]history.L
 	})
 }
 
-// Limiter describes a limiter. It sees everything that was committed before the call. Errors: [ErrNotFound], [ErrInvalid].
-func (l *Leader) Limiter(ctx context.Context, req LimiterRequest) (history.LimiterDetail, error) {
+// Limiter describes a limiter. It sees everything that was committed before the call. Errors: [api.ErrNotFound], [api.ErrInvalid].
+func (l *Leader) Limiter(ctx context.Context, req api.LimiterRequest) (history.LimiterDetail, error) {
 	q := req.Query
 	if err := errors.Join(validateLimiter(req.Hub, q.Limiter, q.Key), history.ValidateKey(q.From)); err != nil {
-		return history.LimiterDetail{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return history.LimiterDetail{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return readLimiters(ctx, l, func(ls *limiters) (d history.LimiterDetail, err error) {
 		a := partition.LimiterAddress(ls.cfg.Partition, req.Hub, q.Limiter)
@@ -145,18 +146,18 @@ func (read limiterRead) handle(l *loop) error {
 
 func (limiterRead) fail() {} // its caller sees that the loop has ended
 
-// ChangeLimiter returns when a change is committed. Errors: [ErrNotFound], [ErrInvalid].
-func (l *Leader) ChangeLimiter(ctx context.Context, req ChangeLimiterRequest) error {
+// ChangeLimiter returns when a change is committed. Errors: [api.ErrNotFound], [api.ErrInvalid].
+func (l *Leader) ChangeLimiter(ctx context.Context, req api.ChangeLimiterRequest) error {
 	c := req.Change
 	if err := errors.Join(validateLimiter(req.Hub, c.Limiter, c.Key), validateLimiterChange(c)); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	owner := InstanceRef{req.Hub, history.LimiterOwner(c.Limiter)}
+	owner := api.InstanceRef{Hub: req.Hub, ID: history.LimiterOwner(c.Limiter)}
 	if err := validateCommon(owner, req.Identity); err != nil {
 		return err
 	}
 	_, err := l.call(ctx, &request{instance: owner, identity: req.Identity, command: (*changeLimiterCommand)(&req)})
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, api.ErrNotFound) {
 		return noLimiterError(c.Limiter)
 	}
 	return err
@@ -183,7 +184,7 @@ func validateLimiterChange(c history.LimiterChange) (err error) {
 	return err
 }
 
-type changeLimiterCommand ChangeLimiterRequest
+type changeLimiterCommand api.ChangeLimiterRequest
 
 func (r *changeLimiterCommand) do(l *loop, q *request, in *loadedInstance) error {
 	ls, c, a := &l.limiters, r.Change, in.addr
@@ -197,7 +198,7 @@ func (r *changeLimiterCommand) do(l *loop, q *request, in *loadedInstance) error
 	}
 	switch {
 	case lim.Version == 0 && (c.Hold || c.Open || c.Reset || c.Delete): // only setting rates, even none, creates a limiter
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	case c.Delete:
 		err = ls.delete(a)
@@ -205,7 +206,7 @@ func (r *changeLimiterCommand) do(l *loop, q *request, in *loadedInstance) error
 		err = ls.change(a, &lim, c)
 	}
 	if err == nil {
-		l.answers.conclude(q, StartAnswer{}, nil)
+		l.answers.conclude(q, api.StartAnswer{}, nil)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -14,7 +15,7 @@ import (
 func (o *ownerTest) change(c history.LimiterChange) {
 	o.Helper()
 	c.Limiter = "provider"
-	q := &request{instance: InstanceRef{"default", history.LimiterOwner(c.Limiter)}, command: &changeLimiterCommand{Hub: "default", Change: c}, done: make(chan outcome, 1)}
+	q := &request{instance: api.InstanceRef{Hub: "default", ID: history.LimiterOwner(c.Limiter)}, command: &changeLimiterCommand{Hub: "default", Change: c}, done: make(chan outcome, 1)}
 	o.must(o.leader.loop.inputs.push(q, requestInputs))
 	if o.run(100 * time.Millisecond); len(q.done) == 0 {
 		o.Fatalf("no answer to %+v", c)
@@ -84,13 +85,13 @@ func TestLoweredRateCountsEarlierPermits(t *testing.T) {
 
 func (b *queueRig) changeLimiter(c history.LimiterChange) error {
 	c.Limiter = "provider"
-	return b.leader.ChangeLimiter(b.t.Context(), ChangeLimiterRequest{Hub: "default", Change: c})
+	return b.leader.ChangeLimiter(b.t.Context(), api.ChangeLimiterRequest{Hub: "default", Change: c})
 }
 
 func TestOnlySettingCreatesALimiter(t *testing.T) {
 	withQueueRig(t, Config{}, func(b *queueRig) {
 		for _, c := range []history.LimiterChange{{Hold: true}, {Open: true}, {Reset: true}, {Delete: true}} {
-			if err := b.changeLimiter(c); !errors.Is(err, ErrNotFound) {
+			if err := b.changeLimiter(c); !errors.Is(err, api.ErrNotFound) {
 				b.t.Errorf("%+v of an unknown limiter: %v", c, err)
 			}
 		}
@@ -109,12 +110,12 @@ func TestKeysOfALimiterComeInPages(t *testing.T) {
 			b.must(b.changeLimiter(history.LimiterChange{Key: &key, Set: history.RateSettings{Burst: new(int64(1))}}))
 		}
 		neighbor := history.LimiterChange{Limiter: "provider2", Key: new("z"), Set: history.RateSettings{Burst: new(int64(1))}}
-		b.must(b.leader.ChangeLimiter(b.t.Context(), ChangeLimiterRequest{Hub: "default", Change: neighbor}))
+		b.must(b.leader.ChangeLimiter(b.t.Context(), api.ChangeLimiterRequest{Hub: "default", Change: neighbor}))
 		slices.Sort(keys)
 		for most, length := range map[int]int{-1: limiterKeysPerPage, 0: limiterKeysPerPage, 1: 1, len(keys) / 5: len(keys) / 5, 1 << 30: maxLimiterKeysPerPage} {
 			var got []string
 			for q := (history.LimiterQuery{Limiter: "provider", Max: most}); ; {
-				page, err := b.leader.Limiter(b.t.Context(), LimiterRequest{Hub: "default", Query: q})
+				page, err := b.leader.Limiter(b.t.Context(), api.LimiterRequest{Hub: "default", Query: q})
 				b.must(err)
 				if want := min(length, len(keys)-len(got)); len(page.KeyStates) != want || want == 0 {
 					b.t.Fatalf("Max %d: the page from %q has %d keys, want %d", most, q.From, len(page.KeyStates), want)
@@ -141,7 +142,7 @@ func TestOwnerBoundsItsMemory(t *testing.T) {
 		call := o.call(1)
 		call.Key, call.Demands = key, []PermitDemand{demandOf("", 0, 1)}
 		o.leader.AskPermits(call, func(a PermitAnswer, err error) {
-			if errors.Is(err, ErrOverloaded) {
+			if errors.Is(err, api.ErrOverloaded) {
 				refused++
 				return
 			}

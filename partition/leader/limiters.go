@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -45,7 +46,7 @@ const maxLimiterBytes = 32 << 20
 // AskPermits takes a call for a limiter that this partition owns. It behaves as [Permits].Ask says.
 func (l *Leader) AskPermits(call PermitCall, done func(PermitAnswer, error)) {
 	if err := call.validate(); err != nil {
-		done(PermitAnswer{}, fmt.Errorf("%w: call for permits: %w", ErrInvalid, err))
+		done(PermitAnswer{}, fmt.Errorf("%w: call for permits: %w", api.ErrInvalid, err))
 		return
 	}
 	done = once(&l.callbacks, done)
@@ -93,18 +94,18 @@ type permitAsk struct {
 	done func(PermitAnswer, error)
 }
 
-func (q *permitAsk) fail() { q.done(PermitAnswer{}, ErrNotLeading) }
+func (q *permitAsk) fail() { q.done(PermitAnswer{}, api.ErrNotLeading) }
 
 func (q *permitAsk) handle(l *loop) error {
 	ls := &l.limiters
 	err := ls.refuse(q.Hub)
 	switch {
 	case l.stillPaused():
-		err = ErrPaused
+		err = api.ErrPaused
 	case ls.space.now == NoSpace:
-		err = ErrNoSpace
+		err = api.ErrNoSpace
 	case ls.bytes >= maxLimiterBytes && len(q.Demands) > 0:
-		err = ErrOverloaded
+		err = api.ErrOverloaded
 	}
 	if err != nil {
 		q.done(PermitAnswer{}, err)
@@ -116,7 +117,7 @@ func (q *permitAsk) handle(l *loop) error {
 // refuse returns why no rows of limiters may be written for a task hub, or nil.
 func (ls *limiters) refuse(hub history.TaskHub) error {
 	if ls.cfg.Hub(hub).Deleted {
-		return fmt.Errorf("%w: task hub %q is being deleted", ErrInvalid, hub)
+		return fmt.Errorf("%w: task hub %q is being deleted", api.ErrInvalid, hub)
 	}
 	return nil
 }

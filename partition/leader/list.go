@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/tagfilter"
 	"github.com/reprise-run/reprise/partition"
@@ -12,7 +13,7 @@ import (
 
 // Instances lists orchestrations of the partition. The list has everything that was committed before
 // the call.
-func (l *Leader) Instances(ctx context.Context, req InstancesRequest) (page InstancesPage, err error) {
+func (l *Leader) Instances(ctx context.Context, req api.InstancesRequest) (page api.InstancesPage, err error) {
 	if req.Limit <= 0 || req.Limit > maxPageEntities {
 		req.Limit = maxPageEntities
 	}
@@ -39,9 +40,9 @@ func (l *Leader) Instances(ctx context.Context, req InstancesRequest) (page Inst
 }
 
 // CountInstances counts orchestrations of the partition, or a part of them if there are many.
-func (l *Leader) CountInstances(ctx context.Context, req CountRequest) (a CountAnswer, err error) {
+func (l *Leader) CountInstances(ctx context.Context, req api.CountRequest) (a api.CountAnswer, err error) {
 	if err := req.By.Validate(); err != nil {
-		return a, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return a, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	a.Groups = make(map[string]int64)
 	a.Incomplete, err = l.search(ctx, req.Hub, req.Filter, func(s partition.Reader) (err error) {
@@ -69,7 +70,7 @@ func maxReads(f history.Filter, by history.GroupBy) int {
 }
 
 // EndedInstances lists orchestrations of the partition by the time when they ended.
-func (l *Leader) EndedInstances(ctx context.Context, req EndedRequest) (page EndedPage, err error) {
+func (l *Leader) EndedInstances(ctx context.Context, req api.EndedRequest) (page api.EndedPage, err error) {
 	if req.Limit <= 0 || req.Limit > maxPageEntities {
 		req.Limit = maxPageEntities
 	}
@@ -82,7 +83,7 @@ func (l *Leader) EndedInstances(ctx context.Context, req EndedRequest) (page End
 				return false, nil
 			}
 			read++
-			last = EndedInstance{e.ID, e.Completed}
+			last = api.EndedInstance{ID: e.ID, Completed: e.Completed}
 			if len(req.Status) == 0 || slices.Contains(req.Status, e.Status) {
 				page.Instances = append(page.Instances, last)
 			}
@@ -127,27 +128,27 @@ func (l *Leader) searchWith(ctx context.Context, hub history.TaskHub, f history.
 
 func validateFilter(hub history.TaskHub, f history.Filter) error {
 	if err := history.ValidateTaskHub(hub); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if f.Failure != "" && len(f.Status) > 0 && !slices.Contains(f.Status, history.Failed) {
-		return fmt.Errorf("%w: the filter wants a failure, and only failed orchestrations have one; select no other status", ErrInvalid)
+		return fmt.Errorf("%w: the filter wants a failure, and only failed orchestrations have one; select no other status", api.ErrInvalid)
 	}
 	if _, err := tagfilter.Matcher(f.Where); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if f.WaitsFor == "" {
 		return nil
 	}
 	if _, err := history.ParseWait(f.WaitsFor); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return nil
 }
 
 // listed describes an instance for a list, as [Leader.Status] does.
-func (rd *readers) listed(s partition.Reader, addr partition.Address, rec *partition.Record, payloads bool) (*Instance, error) {
-	return rd.withDetails(s, addr, InstanceRef{addr.Hub, addr.ID}, rec,
-		func(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
+func (rd *readers) listed(s partition.Reader, addr partition.Address, rec *partition.Record, payloads bool) (*api.Instance, error) {
+	return rd.withDetails(s, addr, api.InstanceRef{Hub: addr.Hub, ID: addr.ID}, rec,
+		func(s partition.Reader, addr partition.Address, rec *partition.Record, in *api.Instance) error {
 			return addPayloads(s, addr, rec, payloads, in)
 		})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/background"
 	"github.com/reprise-run/reprise/partition"
@@ -98,7 +99,7 @@ func (ls *lister) settlePage() error {
 			return nil // the rest of the page later
 		}
 		ls.after = p
-		if err := ls.settle(InstanceRef{ls.lists[0].Hub, p.ID}); err != nil {
+		if err := ls.settle(api.InstanceRef{Hub: ls.lists[0].Hub, ID: p.ID}); err != nil {
 			return err
 		}
 	}
@@ -117,7 +118,7 @@ func (ls *lister) place() []byte {
 func (ls *lister) nextList() { ls.lists, ls.after = ls.lists[1:], history.ListPosition{} }
 
 // settle lists an instance by what it waits for, if it has stood still for long enough.
-func (ls *lister) settle(ref InstanceRef) error {
+func (ls *lister) settle(ref api.InstanceRef) error {
 	in, err := ls.instances.load(ref)
 	if err != nil {
 		return err
@@ -156,7 +157,7 @@ func (ls *lister) addOld() error {
 		if a.ID.IsEntity() {
 			continue
 		}
-		in, err := ls.instances.load(InstanceRef{a.Hub, a.ID})
+		in, err := ls.instances.load(api.InstanceRef{Hub: a.Hub, ID: a.ID})
 		if err != nil {
 			return err
 		}

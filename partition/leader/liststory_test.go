@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -45,7 +46,7 @@ func (s *story) moment(t *testing.T, text string) time.Time {
 
 // instances lists instances, page by page.
 func (s *story) instances(t *testing.T, opt func(string) string) string {
-	req := InstancesRequest{Hub: history.DefaultTaskHub, Filter: s.filter(t, opt), Limit: number0(opt("limit"))}
+	req := api.InstancesRequest{Hub: history.DefaultTaskHub, Filter: s.filter(t, opt), Limit: number0(opt("limit"))}
 	var out strings.Builder
 	for {
 		page, err := s.leader.Instances(context.Background(), req)
@@ -67,7 +68,7 @@ func (s *story) instances(t *testing.T, opt func(string) string) string {
 
 // count counts instances.
 func (s *story) count(t *testing.T, opt func(string) string) string {
-	req := CountRequest{Hub: history.DefaultTaskHub, Filter: s.filter(t, opt), By: history.GroupBy(opt("by"))}
+	req := api.CountRequest{Hub: history.DefaultTaskHub, Filter: s.filter(t, opt), By: history.GroupBy(opt("by"))}
 	a, err := s.leader.CountInstances(context.Background(), req)
 	if err != nil {
 		return err.Error() + "\n"

@@ -10,15 +10,16 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // playPauses plays a story whose code pauses at each message. The first episodes that end a pause fail, as many
 // as failures says. It returns the requests, and what the last command has caused.
-func playPauses(t *testing.T, failures int, commands string) (asked []EpisodeRequest, last string) {
+func playPauses(t *testing.T, failures int, commands string) (asked []contract.EpisodeRequest, last string) {
 	synctest.Test(t, func(t *testing.T) {
 		s, id := newStory(t), int32(0)
 		defer s.close()
-		s.executor.instead = func(req EpisodeRequest) (e history.Episode, _ error) {
+		s.executor.instead = func(req contract.EpisodeRequest) (e history.Episode, _ error) {
 			asked = append(asked, req)
 			var decision history.Body = &history.PatchApplied{Patch: history.LocalBegins("pay")}
 			if len(req.Arrived) == 1 {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // An episode that does not yield must not keep later episodes in memory that have ended.
@@ -18,7 +20,7 @@ func TestLongEpisodeHoldsNothing(t *testing.T) {
 		s.executor.slow["block"] = make(chan struct{})
 		s.lead()
 		started := func(id, name string) {
-			_, err := s.leader.Start(context.Background(), StartRequest{Instance: ref(id), Name: name, Execution: "x"})
+			_, err := s.leader.Start(context.Background(), api.StartRequest{Instance: ref(id), Name: name, Execution: "x"})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -68,7 +70,7 @@ func TestBoundScans(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- l.Run(ctx) }()
 		for i := range waiting {
-			if _, err := l.Start(ctx, StartRequest{Instance: ref(fmt.Sprint(i)), Name: "echo", Execution: "x"}); err != nil {
+			if _, err := l.Start(ctx, api.StartRequest{Instance: ref(fmt.Sprint(i)), Name: "echo", Execution: "x"}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -105,7 +107,7 @@ func TestBusyInstanceKeepsNoOldRows(t *testing.T) {
 		s.log.hold(true)
 		for i := range 50 {
 			go func() {
-				_ = s.leader.Raise(context.Background(), RaiseRequest{Instance: ref("busy-0"), Name: "go", Data: []byte("a=1")}) // the end of the test may refuse the last one
+				_ = s.leader.Raise(context.Background(), api.RaiseRequest{Instance: ref("busy-0"), Name: "go", Data: []byte("a=1")}) // the end of the test may refuse the last one
 			}()
 			synctest.Wait()
 			if i > 0 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -26,7 +27,7 @@ type heldEvents struct {
 	all   []heldEvent
 	bytes int
 	// turned has their instances, and says whether these have had a turn since.
-	turned map[InstanceRef]bool
+	turned map[api.InstanceRef]bool
 	next   time.Duration // when the first one is due
 }
 
@@ -65,7 +66,7 @@ func (he *heldEvents) hold(q *request, in *loadedInstance, name string, bytes in
 
 func (he *heldEvents) keep(e heldEvent) {
 	if he.all == nil {
-		he.turned, he.next = make(map[InstanceRef]bool), never
+		he.turned, he.next = make(map[api.InstanceRef]bool), never
 	}
 	he.all, he.bytes, he.next = append(he.all, e), he.bytes+e.bytes, min(he.next, e.heldUntil)
 	if !he.turned[e.instance] {
@@ -74,7 +75,7 @@ func (he *heldEvents) keep(e heldEvent) {
 }
 
 // release has the requests for an instance handled before its next turn.
-func (he *heldEvents) release(ref InstanceRef) {
+func (he *heldEvents) release(ref api.InstanceRef) {
 	if _, waits := he.turned[ref]; waits {
 		he.turned[ref], he.next = true, atOnce
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -18,7 +19,7 @@ func TestHeldEventsAreBounded(t *testing.T) {
 				t.Fatalf("it holds %d events of %d bytes, and has refused none", len(he.all), size)
 			}
 		}
-		if err := (<-q.done).err; !errors.Is(err, ErrOverloaded) || len(he.all) == 0 {
+		if err := (<-q.done).err; !errors.Is(err, api.ErrOverloaded) || len(he.all) == 0 {
 			t.Errorf("after %d events: %v", len(he.all), err)
 		}
 		if he.hold(q, in, "b", size) {

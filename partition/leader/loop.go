@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -64,7 +65,7 @@ func newLoop(cfg Config) *loop {
 	l.instances = instances{
 		base: b, entities: &l.entities, activities: &l.activities, lanes: &l.lanes, delivery: &l.delivery,
 		answers: &l.answers, tracer: &l.tracer, runnable: newTurnQueues(b), workerLines: &l.workerLines,
-		loaded: make(map[InstanceRef]*loadedInstance), idle: list.New(),
+		loaded: make(map[api.InstanceRef]*loadedInstance), idle: list.New(),
 	}
 	l.entities = entities{
 		base: b, instances: &l.instances, episodes: &l.episodes, parking: &l.parking, timers: &l.timers, lanes: &l.lanes,
@@ -96,7 +97,7 @@ func newLoop(cfg Config) *loop {
 	l.lanes = lanes{base: b, instances: &l.instances, delivery: &l.delivery}
 	l.delivery = delivery{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, lanes: &l.lanes, answers: &l.answers, failedSignals: &l.failedSignals}
 	l.queueOwners, l.delivery.queueOwners = queueOwners{base: b, lanes: &l.lanes}, &l.queueOwners
-	l.backpressure = backpressure{base: b, instances: &l.instances, lanes: &l.lanes, parking: &l.parking, full: make(map[InstanceRef]*fullEntity)}
+	l.backpressure = backpressure{base: b, instances: &l.instances, lanes: &l.lanes, parking: &l.parking, full: make(map[api.InstanceRef]*fullEntity)}
 	l.answers = answers{base: b, replies: &l.readers.replies, pending: make(map[requestKey]bool)}
 	l.heldEvents.base, l.episodes.heldEvents = b, &l.heldEvents
 	l.tracer = tracer{base: b, activities: &l.activities}

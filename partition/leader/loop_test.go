@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // stepper drives the loop by hand: inputs and the time go in; entries, effects and the next
@@ -73,7 +75,7 @@ func (s *stepper) episodes() []input {
 }
 
 func (s *stepper) start(id, name string) *request {
-	start := &startCommand{StartRequest: StartRequest{Instance: ref(id), Name: name, Execution: history.ExecutionID("x-" + id)}}
+	start := &startCommand{StartRequest: api.StartRequest{Instance: ref(id), Name: name, Execution: history.ExecutionID("x-" + id)}}
 	return &request{instance: start.Instance, command: start, done: make(chan outcome, 1)}
 }
 
@@ -109,7 +111,7 @@ func TestStep(t *testing.T) {
 	s.expect("wait until it looks for instances that stand still", s.step(), settleEvery)
 	s.now = s.now.Add(settleEvery)
 	s.expect("wait of an idle loop", s.step(), time.Hour)
-	in, err := s.loop.readers.status(StatusRequest{Instance: ref("a"), Payloads: true})
+	in, err := s.loop.readers.status(api.StatusRequest{Instance: ref("a"), Payloads: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +204,7 @@ func TestStepDoesNotHoldGoForWorkers(t *testing.T) {
 // workerExecutor marks its episodes as those of a worker.
 type workerExecutor struct{ Executor }
 
-func (x workerExecutor) Episode(ctx context.Context, req EpisodeRequest) (history.Episode, error) {
+func (x workerExecutor) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	episode, err := x.Executor.Episode(ctx, req)
 	episode.Worker = &history.WorkerState{}
 	return episode, err
@@ -222,7 +224,7 @@ func TestStepGathersActivitiesOfWorkers(t *testing.T) {
 	for _, task := range nodes.given {
 		s.expect("entries while an activity runs", s.log.proposed, uint64(1))
 		s.now = s.now.Add((workerPauseCommits - 1) * time.Millisecond)
-		s.step(&result{ActivityResult{Attempt: task.Attempt}, func(error) {}})
+		s.step(&result{contract.ActivityResult{Attempt: task.Attempt}, func(error) {}})
 		s.step(s.episodes()...)
 	}
 	s.expect("entries", s.log.proposed, uint64(2))

@@ -4,7 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/suspicion"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -24,7 +26,7 @@ const noDeath = time.Duration(-1)
 const maxReportedNames = 64
 
 // suspectOf describes an attempt to the warden.
-func suspectOf(id AttemptID, row *partition.Activity, level int) suspicion.Attempt {
+func suspectOf(id contract.AttemptID, row *partition.Activity, level int) suspicion.Attempt {
 	return suspicion.Attempt{
 		Task: suspicion.Task{Hub: id.Hub, Instance: id.Instance, ID: id.TaskID}, Partition: id.Partition,
 		Work: activityWork(id.Hub, row), Options: row.Options,
@@ -80,7 +82,7 @@ func (ac *activities) recoverLosses(addr partition.Address, taskID int32, row *p
 	if ac.cfg.Warden == nil {
 		return false, nil
 	}
-	id := AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: row.Execution, TaskID: taskID}
+	id := contract.AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: row.Execution, TaskID: taskID}
 	work, l := activityWork(addr.Hub, row), &row.Losses
 	switch s := &ac.suspects; {
 	case l.Running > 0:
@@ -100,7 +102,7 @@ func (ac *activities) recoverLosses(addr partition.Address, taskID int32, row *p
 	if l.Level < suspicion.Suspect || row.NextAttempt.After(ac.now) || !row.Outside.IsZero() {
 		return false, nil
 	}
-	in, err := ac.instances.load(InstanceRef{addr.Hub, addr.ID}) // a suspect waits in no queue with others
+	in, err := ac.instances.load(api.InstanceRef{Hub: addr.Hub, ID: addr.ID}) // a suspect waits in no queue with others
 	if err != nil {
 		return true, err
 	}
@@ -146,7 +148,7 @@ func (ac *activities) ranUntilCrash(a *attempt, node string) time.Duration {
 }
 
 // countLoss raises the level of an attempt whose process has died. It returns true if it holds the attempt.
-func (ac *activities) countLoss(addr partition.Address, id AttemptID, row *partition.Activity, ran time.Duration) (held bool) {
+func (ac *activities) countLoss(addr partition.Address, id contract.AttemptID, row *partition.Activity, ran time.Duration) (held bool) {
 	l := &row.Losses
 	if l.Running == 0 { // a first loss says nothing about how long a culprit takes
 		ran = 0
@@ -178,12 +180,12 @@ func (ac *activities) noteReturned(a *attempt) {
 
 // AttemptsCleared says that attempts have outlived their trials, so their losses count no more. It ignores those
 // of other partitions, and does not block.
-func (l *Leader) AttemptsCleared(ids []AttemptID) {
+func (l *Leader) AttemptsCleared(ids []contract.AttemptID) {
 	_ = l.loop.inputs.push(clearedAttempts(ids), internalInputs) // after the end, they keep their levels
 }
 
 // clearedAttempts is an input.
-type clearedAttempts []AttemptID
+type clearedAttempts []contract.AttemptID
 
 func (clearedAttempts) fail() {}
 

@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -23,7 +25,7 @@ type collector struct {
 	err  error // of each episode
 }
 
-func (c *collector) events(ctx context.Context, req EpisodeRequest) (all []*history.EventRaised, err error) {
+func (c *collector) events(ctx context.Context, req contract.EpisodeRequest) (all []*history.EventRaised, err error) {
 	add := func(page []history.Event) error {
 		for _, e := range page {
 			if raised, ok := e.Body.(*history.EventRaised); ok {
@@ -38,7 +40,7 @@ func (c *collector) events(ctx context.Context, req EpisodeRequest) (all []*hist
 	return all, add(req.Arrived)
 }
 
-func (c *collector) Episode(ctx context.Context, req EpisodeRequest) (episode history.Episode, err error) {
+func (c *collector) Episode(ctx context.Context, req contract.EpisodeRequest) (episode history.Episode, err error) {
 	all, err := c.events(ctx, req)
 	var lengths []int
 	for _, e := range all {
@@ -53,9 +55,9 @@ func (c *collector) Episode(ctx context.Context, req EpisodeRequest) (episode hi
 	return episode, err
 }
 
-func (c *collector) Query(ctx context.Context, q Inquiry) (QueryAnswer, error) {
+func (c *collector) Query(ctx context.Context, q contract.Inquiry) (api.QueryAnswer, error) {
 	all, err := c.events(ctx, q.Execution)
-	return QueryAnswer{Result: history.Payload(fmt.Sprint(len(all)))}, err
+	return api.QueryAnswer{Result: history.Payload(fmt.Sprint(len(all)))}, err
 }
 
 // smallNode is a leader with the smallest budget.
@@ -115,7 +117,7 @@ func (n *smallNode) must(err error) {
 // state returns the status and the output of an instance, and the states of its causes.
 func (n *smallNode) state(id string) string {
 	n.t.Helper()
-	in, err := n.loop.readers.status(StatusRequest{Instance: ref(id), Payloads: true})
+	in, err := n.loop.readers.status(api.StatusRequest{Instance: ref(id), Payloads: true})
 	n.must(err)
 	words := []string{in.Status.String(), string(in.Output)}
 	for _, c := range in.Causes {
@@ -133,7 +135,7 @@ func TestReplaysWaitForMemory(t *testing.T) {
 	pool := n.budget.Replays
 	pool.Add(pool.Size()) // other partitions replay
 
-	q := &query{QueryRequest: QueryRequest{Instance: ref("asked")}, ctx: t.Context(), done: make(chan queryOutcome, 1)}
+	q := &query{QueryRequest: api.QueryRequest{Instance: ref("asked")}, ctx: t.Context(), done: make(chan queryOutcome, 1)}
 	n.settle(q)
 	n.must(n.raise("large", "data", 5000))
 	for _, id := range []string{"large", "light", "small"} {
@@ -173,7 +175,7 @@ func TestEndOfLeadershipGivesMemoryBack(t *testing.T) {
 
 func TestWhatDoesNotFitIsParked(t *testing.T) {
 	n := newSmallNode(t, "a")
-	n.code.err = ErrNoMemory
+	n.code.err = contract.ErrNoMemory
 	n.must(n.raise("a", "data", 5000))
 	n.must(n.raise("a", "end", 0))
 	n.now = n.now.Add(time.Second)
@@ -198,7 +200,7 @@ func TestBytesOfUntakenEvents(t *testing.T) {
 	for _, id := range []string{"deaf", "suspended"} {
 		n.must(n.raise(id, "data", 5000))
 		n.must(n.raise(id, "data", 5000))
-		n.expect("a third event is refused", errors.Is(n.raise(id, "data", 5000), ErrFull), true)
+		n.expect("a third event is refused", errors.Is(n.raise(id, "data", 5000), api.ErrFull), true)
 		n.must(n.raise(id, "small", 10))
 
 		var states []string
@@ -224,7 +226,7 @@ func TestResultsLeaveRoomForEvents(t *testing.T) {
 		n.must(n.loop.instances.post(in, newMessage(n.now, &history.TaskCompleted{Result: make(history.Payload, 100_000)})))
 		n.settle()
 		for i, want := range []bool{false, false, true, true} {
-			n.expect(fmt.Sprintf("event %d for %q is refused", i, id), errors.Is(n.raise(id, "data", 5000), ErrFull), want)
+			n.expect(fmt.Sprintf("event %d for %q is refused", i, id), errors.Is(n.raise(id, "data", 5000), api.ErrFull), want)
 		}
 	}
 }
@@ -233,7 +235,7 @@ func TestQuerySeesEarlierEventsAfterAWaitForMemory(t *testing.T) {
 	for _, firstQuery := range []string{"none", "waits for memory"} {
 		n := newSmallNode(t, "a")
 		ask := func() *query {
-			return &query{QueryRequest: QueryRequest{Instance: ref("a")}, ctx: t.Context(), done: make(chan queryOutcome, 1)}
+			return &query{QueryRequest: api.QueryRequest{Instance: ref("a")}, ctx: t.Context(), done: make(chan queryOutcome, 1)}
 		}
 		n.must(n.raise("a", "data", 100_000))
 		pool := n.budget.LightReplays

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -76,7 +77,7 @@ func (ml *memoryLines) wait(in *loadedInstance, j *job) error {
 	}
 	line := ml.lineOf(n)
 	if len(*line) >= ml.instances.runnable.limit() {
-		in.refuseQueries(fmt.Errorf("%w: too many instances wait for memory", ErrOverloaded))
+		in.refuseQueries(fmt.Errorf("%w: too many instances wait for memory", api.ErrOverloaded))
 		ml.instances.checkIdle(in)
 		if !in.wantsTurn {
 			return nil

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // Rows that contradict each other come from a bug, or from damage that no checksum has noticed. A leader
@@ -16,11 +18,11 @@ import (
 var errMisfit = errors.New("stored rows do not fit")
 
 // withoutRecord is the error for a pending activity whose instance does not exist.
-func withoutRecord(ref InstanceRef, taskID int32) error {
+func withoutRecord(ref api.InstanceRef, taskID int32) error {
 	return fmt.Errorf("%w: activity %d of %s is pending, but the instance has no record", errMisfit, taskID, named(ref))
 }
 
-func named(ref InstanceRef) string {
+func named(ref api.InstanceRef) string {
 	if ref.ID == "" {
 		return "no instance"
 	}

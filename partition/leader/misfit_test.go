@@ -12,7 +12,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -63,8 +65,8 @@ func TestPanicEndsOnlyTheLeadership(t *testing.T) {
 		defer s.close()
 		s.lead()
 		trip := &request{instance: ref("a"), command: tripping{}}
-		if _, err := s.leader.call(t.Context(), trip); !errors.Is(err, ErrNotLeading) {
-			t.Errorf("the request ended with %v, want %v", err, ErrNotLeading)
+		if _, err := s.leader.call(t.Context(), trip); !errors.Is(err, api.ErrNotLeading) {
+			t.Errorf("the request ended with %v, want %v", err, api.ErrNotLeading)
 		}
 		got := s.take()
 		for _, want := range []string{"the leader ended: panic", `instance "a" in task hub "default"`, "nil pointer", "misfit_test.go:"} {
@@ -80,7 +82,7 @@ func TestPanicEndsOnlyTheLeadership(t *testing.T) {
 func TestPanicAnswersWhoWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, ask := range map[string]func(l *Leader, heard func(error)){
-			"a result": func(l *Leader, heard func(error)) { l.Complete(ActivityResult{}, heard) },
+			"a result": func(l *Leader, heard func(error)) { l.Complete(contract.ActivityResult{}, heard) },
 			"a lane": func(l *Leader, heard func(error)) {
 				l.Deliver(LaneRun{From: 8}, func(_ LaneAnswer, err error) { heard(err) })
 			},
@@ -91,7 +93,7 @@ func TestPanicAnswersWhoWaits(t *testing.T) {
 			s.leader.loop.instances.base, s.leader.loop.lanes.base = nil, nil // the next input trips over that
 			var heard []error
 			ask(s.leader, func(err error) { heard = append(heard, err) })
-			if got := s.take(); !strings.Contains(got, "panic in the leader") || !slices.Equal(heard, []error{ErrNotLeading}) {
+			if got := s.take(); !strings.Contains(got, "panic in the leader") || !slices.Equal(heard, []error{api.ErrNotLeading}) {
 				t.Errorf("%s: the caller heard %v; %s", name, heard, got)
 			}
 			s.close()
@@ -121,7 +123,7 @@ func busyRows(t *testing.T, rounds int) (rows []storedRow) {
 	s.code("unbind", "echo")
 	s.lead()
 	for _, w := range crashScenario {
-		if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref(w.id), Name: w.name, Execution: history.ExecutionID("x-" + w.id)}); err != nil {
+		if _, err := s.leader.Start(t.Context(), api.StartRequest{Instance: ref(w.id), Name: w.name, Execution: history.ExecutionID("x-" + w.id)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -147,7 +149,7 @@ func (s *story) answerActivities(rounds int) {
 		s.nodes.given = nil
 		s.nodes.mu.Unlock()
 		for _, task := range given {
-			r := ActivityResult{Attempt: task.Attempt, Result: history.Payload("r")}
+			r := contract.ActivityResult{Attempt: task.Attempt, Result: history.Payload("r")}
 			if task.Name == "flaky" && task.Number == 1 {
 				r.Result, r.Failure = nil, &history.Failure{Message: "once"}
 			}
@@ -179,19 +181,19 @@ func leadWith(t *testing.T, rows []storedRow) (ended string) {
 	}
 	read := func() {
 		for _, w := range crashScenario {
-			check(s.leader.Status(ctx, StatusRequest{Instance: ref(w.id), Payloads: true}))
-			check(s.leader.History(ctx, HistoryRequest{Instance: ref(w.id)}))
-			check(s.leader.Timeline(ctx, TimelineRequest{Instance: ref(w.id)}))
+			check(s.leader.Status(ctx, api.StatusRequest{Instance: ref(w.id), Payloads: true}))
+			check(s.leader.History(ctx, api.HistoryRequest{Instance: ref(w.id)}))
+			check(s.leader.Timeline(ctx, api.TimelineRequest{Instance: ref(w.id)}))
 		}
-		check(s.leader.Instances(ctx, InstancesRequest{Hub: history.DefaultTaskHub, Limit: 100}))
-		check(s.leader.Findings(ctx, SampleRequest{Hub: history.DefaultTaskHub}))
+		check(s.leader.Instances(ctx, api.InstancesRequest{Hub: history.DefaultTaskHub, Limit: 100}))
+		check(s.leader.Findings(ctx, api.SampleRequest{Hub: history.DefaultTaskHub}))
 	}
 	read()
 	s.answerActivities(10)
 	read()
 	for _, w := range crashScenario {
-		check(s.leader.Terminate(ctx, TerminateRequest{Instance: ref(w.id), Recurse: true}))
-		check(s.leader.Purge(ctx, PurgeRequest{Instance: ref(w.id)}))
+		check(s.leader.Terminate(ctx, api.TerminateRequest{Instance: ref(w.id), Recurse: true}))
+		check(s.leader.Purge(ctx, api.PurgeRequest{Instance: ref(w.id)}))
 	}
 	if _, rest, found := strings.Cut(s.take(), "the leader ended: "); found {
 		return "the leader ended: " + strings.TrimSpace(rest)

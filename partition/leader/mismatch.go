@@ -3,6 +3,8 @@ package leader
 import (
 	"fmt"
 	"time"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // mismatchLogPause is the least time between two log lines about starts that met another orchestrator's run.
@@ -18,8 +20,8 @@ func (q *request) checkOrchestrator(l *loop, in *loadedInstance) error {
 	switch r := in.record; {
 	case start == nil || r == nil || r.IsRunOf(start.Name):
 	case start.SameOrchestrator:
-		return fmt.Errorf("%w: %q, not %q; choose another ID", ErrOtherOrchestrator, r.Name, start.Name)
-	case q.orStart != nil && !r.Status.Ended(), q.orStart == nil && start.Reuse[r.ShownStatus()] == KeepExisting:
+		return fmt.Errorf("%w: %q, not %q; choose another ID", api.ErrOtherOrchestrator, r.Name, start.Name)
+	case q.orStart != nil && !r.Status.Ended(), q.orStart == nil && start.Reuse[r.ShownStatus()] == api.ReuseKeep:
 		l.delivery.noteMismatch(in, start.Name)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -61,7 +62,7 @@ func (dl *delivery) deliverOrKeep(in *loadedInstance, sent *partition.OutboxMess
 
 // startNote returns the note with which the message of a request can move on from an open run, or nil.
 func (q *request) startNote(in *loadedInstance) []byte {
-	if q.orStart == nil || q.tied || q.orStart.start.Reuse[history.Completed] != Replace {
+	if q.orStart == nil || q.tied || q.orStart.start.Reuse[history.Completed] != api.ReuseReplace {
 		return nil
 	}
 	if _, event := q.command.(*raiseCommand); event && in.record.Episodes > 0 && !in.record.TracksMessages() || !in.record.IsRunOf(q.orStart.start.Name) {

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -44,7 +45,7 @@ type unnoted struct {
 }
 
 type taskRef struct {
-	InstanceRef
+	api.InstanceRef
 	task int32
 }
 

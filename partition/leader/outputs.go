@@ -30,7 +30,7 @@ func (o *outputs) note(j *job) {
 	o.known, o.bytes = true, max(int64(bytes), o.bytes-o.bytes/8)
 }
 
-// reserve is [EpisodeRequest].Reserve. Any goroutine may call it.
+// reserve is [contract.EpisodeRequest].Reserve. Any goroutine may call it.
 func (ep *episodes) reserve(j *job, bytes int) {
 	j.time.reserves.Store(true)
 	defer j.time.reserves.Store(false)

@@ -1,6 +1,10 @@
 package leader
 
-import "time"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/api"
+)
 
 // Bounds of the time after which a refused request is worth another try.
 const (
@@ -10,6 +14,6 @@ const (
 
 // overloaded returns the refusal of a request. backlog is about how long the work that waits will
 // take; 0 if that is unknown.
-func overloaded(reason string, backlog time.Duration) *OverloadError {
-	return &OverloadError{Reason: reason, RetryAfter: min(max(backlog, minRetryAfter), maxRetryAfter).Round(10 * time.Millisecond)}
+func overloaded(reason string, backlog time.Duration) *api.OverloadError {
+	return &api.OverloadError{Reason: reason, RetryAfter: min(max(backlog, minRetryAfter), maxRetryAfter).Round(10 * time.Millisecond)}
 }

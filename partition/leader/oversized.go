@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // Turns are limited before they are recorded; see turnsize.go. If one is too large all the same,
@@ -12,8 +14,8 @@ import (
 
 // OversizedError says that an entry was larger than the log accepts. It ends the leadership.
 type OversizedError struct {
-	Instance InstanceRef // whose turn has the largest part of the entry
-	Bytes    int         // size of the entry
+	Instance api.InstanceRef // whose turn has the largest part of the entry
+	Bytes    int             // size of the entry
 	Allowed  int
 }
 
@@ -42,8 +44,8 @@ func Oversized(given []*OversizedError, err error) []*OversizedError {
 	return all[max(len(all)-maxOversized, 0):]
 }
 
-func oversizedByInstance(all []*OversizedError) map[InstanceRef]*OversizedError {
-	byInstance := make(map[InstanceRef]*OversizedError, len(all))
+func oversizedByInstance(all []*OversizedError) map[api.InstanceRef]*OversizedError {
+	byInstance := make(map[api.InstanceRef]*OversizedError, len(all))
 	for _, e := range all {
 		byInstance[e.Instance] = e
 	}

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Findings looks for instances that need a person. It sees everything that was committed before the call.
-func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partition.Findings, err error) {
+func (l *Leader) Findings(ctx context.Context, req api.SampleRequest) (found partition.Findings, err error) {
 	rd := &l.loop.readers
 	obstacles := make(map[queueKey]error) // the dispatcher has a lock that running work needs
 	obstacle := func(a *partition.Activity) error {
@@ -28,7 +30,7 @@ func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partiti
 		return nil
 	}
 	dispatched := func(addr partition.Address, taskID int32, a *partition.Activity) bool {
-		_, found := rd.attempts.find(AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: taskID})
+		_, found := rd.attempts.find(contract.AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: taskID})
 		return found
 	}
 	held := func(addr partition.Address, taskID int32, a *partition.Activity) *history.LimiterWait {
@@ -82,19 +84,19 @@ func (rd *readers) silentIn(hub history.TaskHub) func(partition.Address, *partit
 }
 
 // CodeInUse counts open orchestrations by name and version, as [partition.Sample.CodeInUse] does.
-func (l *Leader) CodeInUse(ctx context.Context, req SampleRequest) (a CodeAnswer, err error) {
+func (l *Leader) CodeInUse(ctx context.Context, req api.SampleRequest) (a api.CodeAnswer, err error) {
 	a.Incomplete, err = l.search(ctx, req.Hub, history.Filter{}, func(s partition.Reader) (err error) {
 		a.Uses, err = l.sample(req).CodeInUse(s)
 		return err
 	})
 	if errors.Is(err, partition.ErrTooManyNames) {
-		err = fmt.Errorf("%w: %w", ErrInvalid, err)
+		err = fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return a, err
 }
 
 // ReleaseRuns says on which releases the runs of a task hub are, and how the newest ones fare.
-func (l *Leader) ReleaseRuns(ctx context.Context, req ReleasesRequest) (runs partition.ReleaseRuns, err error) {
+func (l *Leader) ReleaseRuns(ctx context.Context, req api.ReleasesRequest) (runs partition.ReleaseRuns, err error) {
 	incomplete, err := l.search(ctx, req.Sample.Hub, history.Filter{}, func(s partition.Reader) (err error) {
 		runs, err = l.sample(req.Sample).ReleaseRuns(s, min(req.Open, maxPageReads), req.Since)
 		return err
@@ -103,6 +105,6 @@ func (l *Leader) ReleaseRuns(ctx context.Context, req ReleasesRequest) (runs par
 	return runs, err
 }
 
-func (l *Leader) sample(req SampleRequest) partition.Sample {
+func (l *Leader) sample(req api.SampleRequest) partition.Sample {
 	return partition.Sample{Partition: l.loop.cfg.Partition, Hub: req.Hub, Records: min(req.Records, maxPageReads)}
 }

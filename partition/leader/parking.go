@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/private"
@@ -26,14 +27,14 @@ type parking struct {
 	scans           []parkedScan // still to be done, one after the other
 	bindingsChanges uint64       // how often the bindings have changed
 	// oversized are the instances whose turns ended earlier leaderships.
-	oversized map[InstanceRef]*OversizedError
+	oversized map[api.InstanceRef]*OversizedError
 }
 
 // parkedScan tries the parked instances in a range of keys again.
 type parkedScan struct {
 	from, to []byte
 	// entity or lane is what the instances wait for, if they wait for room.
-	entity *InstanceRef
+	entity *api.InstanceRef
 	lane   *heldSenders
 	// behind is set if the instances did not run because others did not yield.
 	behind *partition.Parked
@@ -343,7 +344,7 @@ func (pk *parking) scanPage(scan *parkedScan) (done bool, err error) {
 		if err != nil {
 			return true, err
 		}
-		in, err := pk.instances.load(InstanceRef{addr.Hub, addr.ID})
+		in, err := pk.instances.load(api.InstanceRef{Hub: addr.Hub, ID: addr.ID})
 		if err != nil {
 			return true, err
 		}

@@ -28,7 +28,7 @@ func TestRunParkedForAFormatLevelGoesOn(t *testing.T) {
 // rolledBack runs entities with a release that is older than each writer of a state, until that is back.
 type rolledBack struct{ back bool }
 
-func (r *rolledBack) Operations(_ context.Context, req EntityRequest) (history.Batch, error) {
+func (r *rolledBack) Operations(_ context.Context, req contract.EntityRequest) (history.Batch, error) {
 	if req.Writer != 0 && !r.back {
 		unfit := &history.UnfitError{Kind: history.UnfitSecondChoice, Failure: &history.Failure{Message: "unknown field"}}
 		return history.Batch{}, &contract.OlderReleaseError{UnfitError: unfit}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition"
@@ -91,12 +92,12 @@ func (r meteredReader) Scan(from, to []byte, fn func(key, value []byte) bool) er
 }
 
 // statusWithin is [readers.status] within the node's memory.
-func (rd *readers) statusWithin(ctx context.Context, req StatusRequest) (in Instance, err error) {
+func (rd *readers) statusWithin(ctx context.Context, req api.StatusRequest) (in api.Instance, err error) {
 	if !req.Payloads {
 		return rd.status(req)
 	}
 	err = rd.readPayloads(ctx, func(m *rowMeter) (err error) {
-		in, err = rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
+		in, err = rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *api.Instance) error {
 			if err := req.Run.Check(rec.StartedAs()); err != nil {
 				return err
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/memory"
 )
 
@@ -45,7 +46,7 @@ func TestLargeRequestIsRefusedWithoutMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := l.awaitRoom(t.Context(), large)
-		if _, whole := errors.AsType[*OverloadError](err); !whole {
+		if _, whole := errors.AsType[*api.OverloadError](err); !whole {
 			t.Errorf("a second large request: %v", err)
 		}
 		if _, err := l.awaitRoom(t.Context(), &request{command: &raiseCommand{Data: make([]byte, 1000)}}); err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -441,7 +442,7 @@ func (pm *permitWaits) notePermitAnswer(g *permitQueue, a *permitCallResult) {
 
 // permitCallFailed plans another call.
 func (pm *permitWaits) permitCallFailed(g *permitQueue, a *permitCallResult) {
-	if !errors.Is(a.err, ErrInvalid) && !slices.Contains(pm.cfg.DeletedHubs(), g.key.hub) {
+	if !errors.Is(a.err, api.ErrInvalid) && !slices.Contains(pm.cfg.DeletedHubs(), g.key.hub) {
 		g.reports.repeat(a.reports)
 	}
 	if a.number != g.number {

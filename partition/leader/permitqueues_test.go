@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
@@ -111,14 +113,14 @@ func TestEachAttemptNeedsItsOwnPermit(t *testing.T) {
 			tasks[0].Retry = &history.RetryPolicy{MaxAttempts: 2, First: time.Second}
 			b.start("a", tasks...)
 			granted := b.grant("", rank{}, 1, "a#0")
-			b.leader.AttemptsRefused([]AttemptID{b.given[0].Attempt})
+			b.leader.AttemptsRefused([]contract.AttemptID{b.given[0].Attempt})
 			if got, want := b.settled(), []SettledPermit{{Granted: granted, Cost: 10}}; !slices.Equal(got, want) || len(b.begun()) > 1 {
 				b.t.Fatalf("after a refusal: began %v, settled %v, want %v", b.begun(), got, want)
 			}
 			b.grant("", rank{}, 1, "a#0")
-			b.end(0, ActivityResult{Failure: &history.Failure{Message: "no"}})
+			b.end(0, contract.ActivityResult{Failure: &history.Failure{Message: "no"}})
 			b.grant("", rank{}, 1, "a#1")
-			b.leader.AttemptsLost("n", []AttemptID{b.given[0].Attempt})
+			b.leader.AttemptsLost("n", []contract.AttemptID{b.given[0].Attempt})
 			b.pass(2 * time.Second)
 			if got := b.corrected(); len(got) > 0 || len(b.begun()) > 1 {
 				b.t.Fatalf("after a failure and a loss: began %v, corrected %v", b.begun(), got)
@@ -143,12 +145,12 @@ func TestPermitQueueSkipsAttemptsThatAreNotNeeded(t *testing.T) {
 		b.start("held", withLimiter("", steps(1, 0, ""))...)
 		b.start("a", withLimiter("", steps(1, 0, ""))...)
 		b.terminate(ref("gone"))
-		b.must(b.leader.Suspend(b.t.Context(), SuspendRequest{Instance: ref("held")}))
+		b.must(b.leader.Suspend(b.t.Context(), api.SuspendRequest{Instance: ref("held")}))
 		b.pass(2 * time.Second)
 		b.grant("", rank{0, "late"}, 1, "")
 		b.grant("", rank{}, 3, "a#0")
 		b.pass(time.Second)
-		b.must(b.leader.Resume(b.t.Context(), ResumeRequest{Instance: ref("held")}))
+		b.must(b.leader.Resume(b.t.Context(), api.ResumeRequest{Instance: ref("held")}))
 		b.grant("", rank{}, 1, "held#0")
 	})
 }
@@ -157,9 +159,9 @@ func TestPermitQueueReportsCostsAndHolds(t *testing.T) {
 	withPermitRig(t, Config{}, func(b *permitRig) {
 		b.start("a", withLimiter("", steps(6, 0, ""))...)
 		granted := b.grant("", rank{}, 4, "a#0 a#1 a#2 a#3")
-		b.end(0, ActivityResult{Spent: new(int64(3))})
-		b.end(1, ActivityResult{Spent: new(int64(25))})
-		b.end(2, ActivityResult{})
+		b.end(0, contract.ActivityResult{Spent: new(int64(3))})
+		b.end(1, contract.ActivityResult{Spent: new(int64(25))})
+		b.end(2, contract.ActivityResult{})
 		if got, want := b.corrected(), []CostCorrection{{granted, -7}, {Units: 15}}; !slices.Equal(got, want) {
 			t.Errorf("corrected %v, want %v", got, want)
 		}
@@ -167,7 +169,7 @@ func TestPermitQueueReportsCostsAndHolds(t *testing.T) {
 		// Permits that were on their way when the hold came are not used.
 		var early openPermitCall
 		b.locked(func() { early = b.open[""]; clear(b.open) })
-		b.end(3, ActivityResult{Spent: new(int64(11)), Failure: (&history.Failure{Message: "429"}).AskingToWait(time.Minute, true)})
+		b.end(3, contract.ActivityResult{Spent: new(int64(11)), Failure: (&history.Failure{Message: "429"}).AskingToWait(time.Minute, true)})
 		early.done(*grantAll(early.PermitCall), nil)
 		b.settle()
 		if got := b.begun(); len(got) != 4 {
@@ -183,8 +185,8 @@ func TestPermitQueueRepeatsWhatMayBeLost(t *testing.T) {
 	withPermitRig(t, Config{}, func(b *permitRig) {
 		b.start("a", withLimiter("", steps(3, 0, ""))...)
 		b.grant("", rank{}, 2, "a#0 a#1")
-		b.end(0, ActivityResult{Spent: new(int64(3))})
-		b.end(1, ActivityResult{Spent: new(int64(25)), Failure: (&history.Failure{Message: "429"}).AskingToWait(time.Minute, true)})
+		b.end(0, contract.ActivityResult{Spent: new(int64(3))})
+		b.end(1, contract.ActivityResult{Spent: new(int64(25)), Failure: (&history.Failure{Message: "429"}).AskingToWait(time.Minute, true)})
 		if got := b.corrected(); len(got) != 2 {
 			t.Fatalf("corrected %v", got)
 		}

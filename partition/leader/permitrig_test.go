@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // permitRig is a [queueRig] whose nodes have room, with an owner of limiters that answers when the test says so.
@@ -165,7 +167,7 @@ func (b *permitRig) settled() (all []SettledPermit) {
 }
 
 // end ends one of the attempts that have begun last.
-func (b *permitRig) end(i int, r ActivityResult) {
+func (b *permitRig) end(i int, r contract.ActivityResult) {
 	b.locked(func() { r.Attempt = b.given[i].Attempt })
 	b.leader.Complete(r, func(err error) {
 		if err != nil {
@@ -178,7 +180,7 @@ func (b *permitRig) end(i int, r ActivityResult) {
 // cause returns why the first activity of an instance waits.
 func (b *permitRig) cause(id string) history.Cause {
 	b.t.Helper()
-	in, err := b.leader.Status(b.t.Context(), StatusRequest{Instance: ref(id)})
+	in, err := b.leader.Status(b.t.Context(), api.StatusRequest{Instance: ref(id)})
 	if err != nil || len(in.Causes) == 0 {
 		b.t.Fatalf("%s has the causes %v, %v", id, in.Causes, err)
 	}

@@ -22,7 +22,7 @@ type Permits interface {
 	Ask(call PermitCall, done func(PermitAnswer, error))
 }
 
-// The bounds of a [PermitCall]. The owner refuses a larger one with [ErrInvalid].
+// The bounds of a [PermitCall]. The owner refuses a larger one with [api.ErrInvalid].
 const (
 	MaxPermitDemands     = 64
 	MaxPermitCosts       = 1024 // in all demands together

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -31,7 +32,7 @@ func TestTentativeStartsAreBounded(t *testing.T) {
 	}
 	first, sameID := start(0), start(0)
 	s.expect("answers within the bound", len(first.done)+len(sameID.done)+len(start(1).done)+len(start(2).done), 0)
-	wantError(start(3), ErrOverloaded)
+	wantError(start(3), api.ErrOverloaded)
 	s.expect("asks", s.grants(), uint64(3))
 
 	s.loop.cfg.PartitionOf = func(history.Slot) uint32 { return 9 }
@@ -42,8 +43,8 @@ func TestTentativeStartsAreBounded(t *testing.T) {
 	refusal.Op, refusal.Failure = history.QueueRefuse, &history.Failure{Type: history.FailureQueueFull}
 	m := partition.OutboxMessage{Hub: history.DefaultTaskHub, From: history.QueueOwner("runs"), To: "run-0", Event: history.Event{ID: history.NoID, Body: refusal}}
 	s.settle(&laneDelivery{LaneRun: LaneRun{From: 8, To: 7, First: 1, Messages: [][]byte{m.Encode()}}, done: func(LaneAnswer, error) {}})
-	wantError(first, ErrQueueFull)
-	wantError(sameID, ErrQueueFull)
+	wantError(first, api.ErrQueueFull)
+	wantError(sameID, api.ErrQueueFull)
 	s.expect("answers when there is room again", len(start(3).done), 0)
 	s.expect("asks", s.grants(), uint64(4))
 }
@@ -57,7 +58,7 @@ func TestRepeatedStartTakesItsTicketOver(t *testing.T) {
 		s.loop.instances.tentative = tentativeStarts{} // all that a new leader lacks
 		q := s.start("a", "seq:1")
 		r := q.command.(*startCommand)
-		q.identity, r.Execution, r.Queue = RequestIdentity{ID: "request", Sent: s.now}, execution, queueOf("runs.k.1.refuse")
+		q.identity, r.Execution, r.Queue = api.RequestIdentity{ID: "request", Sent: s.now}, execution, queueOf("runs.k.1.refuse")
 		owner.settle(q)
 	}
 	for n := range uint64(2) {
@@ -79,7 +80,7 @@ func TestQueueKeyIsTheFairnessKey(t *testing.T) {
 	withQueueRig(t, Config{}, func(b *queueRig) {
 		for _, run := range [][3]string{{"a", "acme", ""}, {"b", "acme", ""}, {"c", "other", ""}, {"d", "acme", "own"}} {
 			b.locked(func() { b.plans[ref(run[0]).ID] = steps(1, 0, run[2]) })
-			_, err := b.leader.Start(b.t.Context(), StartRequest{Instance: ref(run[0]), Name: "plan", Execution: "x", Queue: queueOf("runs." + run[1] + ".9")})
+			_, err := b.leader.Start(b.t.Context(), api.StartRequest{Instance: ref(run[0]), Name: "plan", Execution: "x", Queue: queueOf("runs." + run[1] + ".9")})
 			b.must(err)
 		}
 		b.expect("a#0 c#0 d#0 b#0")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // program is a small orchestrator. From everything that has happened it returns everything that it
@@ -70,7 +71,7 @@ func replay(name string, events []history.Event) (history.Episode, error) {
 	kind, arg, _ := strings.Cut(name, ":")
 	p := programs[kind]
 	if p == nil {
-		return history.Episode{}, ErrUnbound
+		return history.Episode{}, contract.ErrUnbound
 	}
 	s := &seen{ended: map[int32]history.Body{}, began: map[int32]time.Time{}, events: events}
 	var made, took int
@@ -577,7 +578,7 @@ func serve(s *seen, _ string) []history.Body {
 
 // refuse takes the updates out of an episode's events that the program does not accept, and those
 // behind the end of the execution.
-func refuse(req EpisodeRequest) (arrived []history.Event, unrecorded []history.UnrecordedUpdate) {
+func refuse(req contract.EpisodeRequest) (arrived []history.Event, unrecorded []history.UnrecordedUpdate) {
 	ended := false
 	for i, e := range req.Arrived {
 		u, ok := e.Body.(*history.UpdateRequested)

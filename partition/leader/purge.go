@@ -5,17 +5,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Purge deletes an orchestration that has ended, or an entity that is not in use: all its rows, and the
 // answers to its requests. It returns when that is committed, with the number of purged instances. Errors:
-// [ErrNotFound], [ErrNotEnded], and those of all requests.
+// [api.ErrNotFound], [api.ErrNotEnded], and those of all requests.
 //
 // If an entity is parked because no code can decode its state, and is not locked, Purge deletes only the
 // state. The operations that wait run afterwards.
-func (l *Leader) Purge(ctx context.Context, req PurgeRequest) (int64, error) {
+func (l *Leader) Purge(ctx context.Context, req api.PurgeRequest) (int64, error) {
 	if err := validateAny(req.Instance, req.Identity); err != nil {
 		return 0, err
 	}
@@ -23,7 +24,7 @@ func (l *Leader) Purge(ctx context.Context, req PurgeRequest) (int64, error) {
 	return o.purged, err
 }
 
-type purgeCommand PurgeRequest
+type purgeCommand api.PurgeRequest
 
 // known answers a purge that was answered before.
 func (r *purgeCommand) known(l *loop, q *request) (bool, error) {
@@ -39,8 +40,8 @@ func (r *purgeCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
 		return r.purgeWithoutRecord(l, q, in)
 	}
-	if !(*PurgeRequest)(r).IsChild(in.record.Parent) {
-		l.answers.concludePurge(q, 0, ErrNotFound)
+	if !(*api.PurgeRequest)(r).IsChild(in.record.Parent) {
+		l.answers.concludePurge(q, 0, api.ErrNotFound)
 		return nil
 	}
 	if in.hasUnfitState() && in.record.Entity.LockedBy == nil {
@@ -51,7 +52,7 @@ func (r *purgeCommand) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	}
 	if in.entity == nil && !in.record.Status.Ended() || in.entity != nil && inUse(in) {
-		l.answers.concludePurge(q, 0, ErrNotEnded)
+		l.answers.concludePurge(q, 0, api.ErrNotEnded)
 		return nil
 	}
 	if in.entity == nil { // retention leaves its dropped events
@@ -97,7 +98,7 @@ func inUse(in *loadedInstance) bool {
 // purged forgets an instance whose rows the open entry deletes.
 func (is *instances) purged(in *loadedInstance) {
 	for _, q := range in.queries {
-		is.whenCommitted(func() { q.refuse(ErrNotFound) })
+		is.whenCommitted(func() { q.refuse(api.ErrNotFound) })
 	}
 	if in.entity != nil {
 		is.entities.forgetIfGone(in)

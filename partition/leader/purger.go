@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/background"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -81,7 +82,7 @@ func (p *purger) step() error {
 
 // atRest reports whether the loop has nothing of an instance that is not written.
 func (p *purger) atRest(a partition.Address) bool {
-	in := p.instances.loaded[InstanceRef{a.Hub, a.ID}]
+	in := p.instances.loaded[api.InstanceRef{Hub: a.Hub, ID: a.ID}]
 	return in == nil || in.idle != nil
 }
 

@@ -13,7 +13,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -59,8 +61,8 @@ func (r *purgeRig) readBlocks(n int64) {
 // brokenNodes fail every activity.
 type brokenNodes struct{ instantNodes }
 
-func (n *brokenNodes) Dispatch(task ActivityTask) bool {
-	n.leader.Complete(ActivityResult{Attempt: task.Attempt, Failure: &history.Failure{Message: "broken"}}, func(error) {})
+func (n *brokenNodes) Dispatch(task contract.ActivityTask) bool {
+	n.leader.Complete(contract.ActivityResult{Attempt: task.Attempt, Failure: &history.Failure{Message: "broken"}}, func(error) {})
 	return true
 }
 
@@ -80,7 +82,7 @@ func withPurgeRig(t *testing.T, test func(*purgeRig)) {
 				}
 				return nil
 			},
-			Archive: func(_ context.Context, dir string, all []InstanceRef) error {
+			Archive: func(_ context.Context, dir string, all []api.InstanceRef) error {
 				if dir == "far" {
 					time.Sleep(time.Second) // its fsyncs
 				}
@@ -124,7 +126,7 @@ func (r *purgeRig) retain(keep history.Retention, archive string) {
 }
 
 func (r *purgeRig) start(id, name string, execution history.ExecutionID) {
-	_, err := r.Start(r.t.Context(), StartRequest{Instance: ref(id), Name: name, Execution: execution, Reuse: DefaultReuse(), Tags: map[string]string{"run": string(execution)}})
+	_, err := r.Start(r.t.Context(), api.StartRequest{Instance: ref(id), Name: name, Execution: execution, Reuse: api.DefaultReuse(), Tags: map[string]string{"run": string(execution)}})
 	r.ok(err)
 }
 
@@ -153,7 +155,7 @@ func TestPurgesReadOutsideTheLoop(t *testing.T) {
 			for i := 0; i < instances && by == "job"; i++ {
 				jobs.Go(func() {
 					id := fmt.Sprint("o", i)
-					_, err := r.Purge(r.t.Context(), PurgeRequest{Instance: ref(id), Identity: RequestIdentity{ID: id, Sent: time.Now(), ByActivity: true}})
+					_, err := r.Purge(r.t.Context(), api.PurgeRequest{Instance: ref(id), Identity: api.RequestIdentity{ID: id, Sent: time.Now(), ByActivity: true}})
 					r.ok(err)
 				})
 			}
@@ -194,7 +196,7 @@ func TestRetentionOutrunsTheWork(t *testing.T) {
 func TestChangeBetweenPlanAndPurge(t *testing.T) {
 	ctx := context.Background()
 	signal := func(r *purgeRig, at time.Time) {
-		r.ok(r.Signal(ctx, SignalRequest{Entity: ref("@counter@a"), Operation: "add:1", ScheduledTime: at}))
+		r.ok(r.Signal(ctx, api.SignalRequest{Entity: ref("@counter@a"), Operation: "add:1", ScheduledTime: at}))
 	}
 	for name, c := range map[string]struct {
 		change func(*purgeRig)
@@ -202,14 +204,14 @@ func TestChangeBetweenPlanAndPurge(t *testing.T) {
 		left   int
 	}{
 		"replaced": {left: 1, change: func(r *purgeRig) { r.start("a", "echo", "y") }},
-		"rewound":  {left: 1, change: func(r *purgeRig) { r.ok(r.Rewind(ctx, RewindRequest{Instance: ref("a")})) }},
+		"rewound":  {left: 1, change: func(r *purgeRig) { r.ok(r.Rewind(ctx, api.RewindRequest{Instance: ref("a")})) }},
 		"retained": {left: 1, change: func(r *purgeRig) { r.retain(history.Retention{}, "") }},
 		"purged": {change: func(r *purgeRig) {
-			_, err := r.Purge(ctx, PurgeRequest{Instance: ref("a")})
+			_, err := r.Purge(ctx, api.PurgeRequest{Instance: ref("a")})
 			r.ok(err)
 		}},
 		"answered": {change: func(r *purgeRig) {
-			err := r.Suspend(ctx, SuspendRequest{Instance: ref("a"), Identity: RequestIdentity{ID: "r", Sent: time.Now()}})
+			err := r.Suspend(ctx, api.SuspendRequest{Instance: ref("a"), Identity: api.RequestIdentity{ID: "r", Sent: time.Now()}})
 			if r.rows(partition.TableAnswers) != 1 {
 				r.t.Errorf("the answer is not remembered: %v", err)
 			}
@@ -245,7 +247,7 @@ func TestManyEntitiesExpire(t *testing.T) {
 	withPurgeRig(t, func(r *purgeRig) {
 		const entities = 2*rowsPerPage + 1
 		r.ok(inParallel(entities, func(i int) error {
-			return r.Signal(r.t.Context(), SignalRequest{Entity: ref(fmt.Sprint("@counter@", i)), Operation: "add:1"})
+			return r.Signal(r.t.Context(), api.SignalRequest{Entity: ref(fmt.Sprint("@counter@", i)), Operation: "add:1"})
 		}))
 		r.pass(time.Hour)
 		r.retain(history.Retention{Entities: time.Hour}, "")
@@ -261,15 +263,15 @@ func TestBusyArchiveLeavesRoomForOtherHubs(t *testing.T) {
 		r.retain(history.Retention{Completed: time.Second}, "far")
 		r.complete("first", 1)
 		r.pass(2 * clockTrust)
-		other := InstanceRef{"other", "a"}
+		other := api.InstanceRef{Hub: "other", ID: "a"}
 		for i := range 60 {
 			if r.complete(fmt.Sprint(i, "-"), 1); i == 20 {
-				_, err := r.Start(r.t.Context(), StartRequest{Instance: other, Name: "echo", Execution: "x"})
+				_, err := r.Start(r.t.Context(), api.StartRequest{Instance: other, Name: "echo", Execution: "x"})
 				r.ok(err)
 			}
 			r.pass(time.Second / 2)
 		}
-		if _, err := r.Status(r.t.Context(), StatusRequest{Instance: other}); !errors.Is(err, ErrNotFound) {
+		if _, err := r.Status(r.t.Context(), api.StatusRequest{Instance: other}); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("the other task hub was not purged: %v", err)
 		}
 		r.pass(time.Minute)
@@ -280,12 +282,12 @@ func TestEntityStaysWithItsFailedSignals(t *testing.T) {
 	withPurgeRig(t, func(r *purgeRig) {
 		a := ref("@counter@a")
 		r.retain(history.Retention{Entities: time.Hour}, "")
-		r.ok(r.Signal(r.t.Context(), SignalRequest{Entity: a, Operation: "add:1"}))
-		r.ok(r.Signal(r.t.Context(), SignalRequest{Entity: a, Operation: "add:x"}))
+		r.ok(r.Signal(r.t.Context(), api.SignalRequest{Entity: a, Operation: "add:1"}))
+		r.ok(r.Signal(r.t.Context(), api.SignalRequest{Entity: a, Operation: "add:x"}))
 		if r.pass(2 * time.Hour); r.rows(partition.TableFailedSignals) == 0 || r.Stats().Expired > 0 {
 			t.Error("the entity or its failed signal is gone")
 		}
-		r.ok(r.DismissFailedSignals(r.t.Context(), DismissRequest{Entity: a, Until: time.Now()}))
+		r.ok(r.DismissFailedSignals(r.t.Context(), api.DismissRequest{Entity: a, Until: time.Now()}))
 		if r.pass(time.Hour); r.Stats().Expired != 1 {
 			t.Error("it stays after the signal was dismissed")
 		}
@@ -303,7 +305,7 @@ func TestEndWaitsForSlowRead(t *testing.T) {
 		go r.read(read)
 		synctest.Wait()
 		r.end()
-		if err, waited := r.read(read), time.Since(began); !errors.Is(err, ErrNotLeading) || waited != time.Second {
+		if err, waited := r.read(read), time.Since(began); !errors.Is(err, api.ErrNotLeading) || waited != time.Second {
 			t.Errorf("waited for %v; the next read: %v", waited, err)
 		}
 	})

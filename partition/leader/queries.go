@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -21,26 +23,26 @@ const (
 // there already, and answers from its newest committed state when no episode runs. The answer is
 // linearizable.
 //
-// Errors: [ErrNotFound], [ErrUnbound], [ErrNoHandler], and those of all reads. If the code does
-// not fit the history, the error is an [ErrNoHandler], too.
-func (l *Leader) Query(ctx context.Context, req QueryRequest) (QueryAnswer, error) {
+// Errors: [api.ErrNotFound], [contract.ErrUnbound], [contract.ErrNoHandler], and those of all reads. If the code does
+// not fit the history, the error is an [contract.ErrNoHandler], too.
+func (l *Leader) Query(ctx context.Context, req api.QueryRequest) (api.QueryAnswer, error) {
 	if err := validateQuestion(req.Instance, req.Name, req.Input); err != nil {
-		return QueryAnswer{}, err
+		return api.QueryAnswer{}, err
 	}
 	if err := l.loop.readers.confirm(ctx); err != nil {
-		return QueryAnswer{}, err
+		return api.QueryAnswer{}, err
 	}
 	q := &query{QueryRequest: req, ctx: ctx, done: make(chan queryOutcome, 1)}
 	o, err := askLoop(ctx, l, q, q.done)
 	if err != nil {
-		return QueryAnswer{}, err
+		return api.QueryAnswer{}, err
 	}
 	return o.answer, o.err
 }
 
 // query is an input: a query that waits for its instance.
 type query struct {
-	QueryRequest
+	api.QueryRequest
 	ctx  context.Context
 	done chan queryOutcome // capacity 1
 	// behind is above the numbers of the messages that were in the inbox when it came.
@@ -48,13 +50,13 @@ type query struct {
 }
 
 type queryOutcome struct {
-	answer QueryAnswer
+	answer api.QueryAnswer
 	err    error
 }
 
 func (q *query) refuse(err error) { q.done <- queryOutcome{err: err} }
 
-func (q *query) fail() { q.refuse(ErrNotLeading) }
+func (q *query) fail() { q.refuse(api.ErrNotLeading) }
 
 func (q *query) handle(l *loop) error {
 	if q.ctx.Err() != nil {
@@ -65,7 +67,7 @@ func (q *query) handle(l *loop) error {
 		return err
 	}
 	if in.record == nil {
-		l.whenCommitted(func() { q.refuse(ErrNotFound) })
+		l.whenCommitted(func() { q.refuse(api.ErrNotFound) })
 		return nil
 	}
 	if err := q.Run.Check(in.record.StartedAs()); err != nil {
@@ -73,11 +75,11 @@ func (q *query) handle(l *loop) error {
 		return nil
 	}
 	if l.stillPaused() {
-		q.refuse(ErrPaused)
+		q.refuse(api.ErrPaused)
 		return nil
 	}
 	if l.holdsTurns() {
-		q.refuse(ErrFrozen)
+		q.refuse(api.ErrFrozen)
 		return nil
 	}
 	if in.stuck() {
@@ -86,7 +88,7 @@ func (q *query) handle(l *loop) error {
 	}
 	in.queries = slices.DeleteFunc(in.queries, func(old *query) bool { return old.ctx.Err() != nil })
 	if len(in.queries) >= maxWaitingQueries {
-		q.refuse(ErrOverloaded)
+		q.refuse(api.ErrOverloaded)
 		return nil
 	}
 	in.queries, q.behind = append(in.queries, q), in.record.NextMessage
@@ -130,7 +132,7 @@ func (ep *episodes) startQueries(in *loadedInstance) bool {
 	in.queries, in.queriesFirst = nil, false
 	err := whyNotQueried(in.record)
 	if err == nil && len(ep.slowNames) > 0 && !ep.mayRun(queriesOf(ep.codeOf(in, in.record.Name))) {
-		err = fmt.Errorf("%w: too many queries of %q get no answer", ErrOverloaded, in.record.Name)
+		err = fmt.Errorf("%w: too many queries of %q get no answer", api.ErrOverloaded, in.record.Name)
 	}
 	if err != nil {
 		for _, q := range queries {
@@ -139,7 +141,7 @@ func (ep *episodes) startQueries(in *loadedInstance) bool {
 		ep.afterQueries(in)
 		return true
 	}
-	j := &job{queries: queries, request: EpisodeRequest{
+	j := &job{queries: queries, request: contract.EpisodeRequest{
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version, Episodes: in.record.Episodes, Worker: in.record.Worker,
 		Origin: originOf(in.record),
 	}}
@@ -153,13 +155,13 @@ func (ep *episodes) startQueries(in *loadedInstance) bool {
 func whyNotQueried(r *partition.Record) error {
 	switch {
 	case r.Episodes == 0 && r.Parked.Cause == partition.Unbound && r.Version != "":
-		return fmt.Errorf("%w %q in version %q", ErrUnbound, r.Name, r.Version)
+		return fmt.Errorf("%w %q in version %q", contract.ErrUnbound, r.Name, r.Version)
 	case r.Episodes == 0 && r.Parked.Cause == partition.Unbound:
-		return fmt.Errorf("%w %q", ErrUnbound, r.Name)
+		return fmt.Errorf("%w %q", contract.ErrUnbound, r.Name)
 	case r.Episodes == 0:
-		return fmt.Errorf("%w: it has not begun", ErrNoHandler)
+		return fmt.Errorf("%w: it has not begun", contract.ErrNoHandler)
 	case r.Status.Ended() && r.Events > maxReplayedEvents:
-		return fmt.Errorf("%w: it has ended with a history of %d events; at most %d are replayed for a query", ErrNoHandler, r.Events, maxReplayedEvents)
+		return fmt.Errorf("%w: it has ended with a history of %d events; at most %d are replayed for a query", contract.ErrNoHandler, r.Events, maxReplayedEvents)
 	}
 	return nil
 }
@@ -170,7 +172,7 @@ func (j *job) answerQueries(ep *episodes) {
 	for i, q := range j.queries {
 		ctx, cancel := context.WithCancel(q.ctx)
 		stop := context.AfterFunc(ep.ctx, cancel)
-		answer, err := ep.cfg.Executor.Query(ctx, Inquiry{Execution: j.request, Query: q.Name, Input: q.Input})
+		answer, err := ep.cfg.Executor.Query(ctx, contract.Inquiry{Execution: j.request, Query: q.Name, Input: q.Input})
 		stop()
 		cancel()
 		if _, lacks := j.claim.lacks(); lacks {
@@ -180,11 +182,11 @@ func (j *job) answerQueries(ep *episodes) {
 		var mismatch *history.NondeterminismError
 		switch {
 		case err != nil && ep.ctx.Err() != nil:
-			err = ErrNotLeading
+			err = api.ErrNotLeading
 		case errors.As(err, &mismatch):
-			err = fmt.Errorf("%w: its code does not fit its history: %w", ErrNoHandler, err)
-		case errors.Is(err, ErrNoMemory):
-			err = fmt.Errorf("%w now: %w", ErrNoHandler, err)
+			err = fmt.Errorf("%w: its code does not fit its history: %w", contract.ErrNoHandler, err)
+		case errors.Is(err, contract.ErrNoMemory):
+			err = fmt.Errorf("%w now: %w", contract.ErrNoHandler, err)
 		}
 		q.done <- queryOutcome{answer, err}
 	}

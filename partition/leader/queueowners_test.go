@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
@@ -63,7 +64,7 @@ func TestIgnoredReleaseIsRecorded(t *testing.T) {
 func TestStartWithATimeWaitsForItsBooking(t *testing.T) {
 	for _, answerTakes := range []time.Duration{0, time.Hour} {
 		s := newOwnerStepper(t)
-		start := &startCommand{StartRequest: StartRequest{Instance: InstanceRef{history.DefaultTaskHub, "run"}, Execution: "ff", Name: "o", Queue: &history.QueueEntry{Queue: "runs"}, ScheduledStart: s.now.Add(time.Minute)}}
+		start := &startCommand{StartRequest: api.StartRequest{Instance: api.InstanceRef{Hub: history.DefaultTaskHub, ID: "run"}, Execution: "ff", Name: "o", Queue: &history.QueueEntry{Queue: "runs"}, ScheduledStart: s.now.Add(time.Minute)}}
 		q := &request{instance: start.Instance, command: start, done: make(chan outcome, 1)}
 		s.settle(q)
 		s.expect("answers before the owner's", len(q.done), 0)

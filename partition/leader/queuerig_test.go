@@ -14,7 +14,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
@@ -35,7 +37,7 @@ type queueRig struct {
 	refuses bool           // the nodes seem to have room, and refuse
 	asked   int            // calls of the dispatcher
 	offered int            // of these: with an input
-	given   []ActivityTask
+	given   []contract.ActivityTask
 }
 
 // withQueueRig runs a test. The nodes bind "step", and have no room.
@@ -106,14 +108,14 @@ func (b *queueRig) must(err error) {
 func (b *queueRig) start(id string, tasks ...*history.TaskScheduled) {
 	b.t.Helper()
 	b.locked(func() { b.plans[ref(id).ID] = tasks })
-	_, err := b.leader.Start(b.t.Context(), StartRequest{Instance: ref(id), Name: "plan", Execution: "x"})
+	_, err := b.leader.Start(b.t.Context(), api.StartRequest{Instance: ref(id), Name: "plan", Execution: "x"})
 	b.must(err)
 }
 
 // steps returns n activities with the name "step".
-func (b *queueRig) terminate(in InstanceRef) {
+func (b *queueRig) terminate(in api.InstanceRef) {
 	b.t.Helper()
-	_, err := b.leader.Terminate(b.t.Context(), TerminateRequest{Instance: in})
+	_, err := b.leader.Terminate(b.t.Context(), api.TerminateRequest{Instance: in})
 	b.must(err)
 }
 
@@ -163,7 +165,7 @@ func (b *queueRig) scratchRows() (n int) {
 	return n
 }
 
-func (b *queueRig) Episode(_ context.Context, req EpisodeRequest) (ep history.Episode, _ error) {
+func (b *queueRig) Episode(_ context.Context, req contract.EpisodeRequest) (ep history.Episode, _ error) {
 	b.locked(func() {
 		for id, task := range b.plans[req.Key.Instance] {
 			ep.Decided = append(ep.Decided, history.Event{ID: int32(id), Body: task})
@@ -173,7 +175,7 @@ func (b *queueRig) Episode(_ context.Context, req EpisodeRequest) (ep history.Ep
 	return ep, nil
 }
 
-func (b *queueRig) Dispatch(task ActivityTask) (taken bool) {
+func (b *queueRig) Dispatch(task contract.ActivityTask) (taken bool) {
 	b.locked(func() {
 		b.asked++
 		b.offered++

@@ -5,38 +5,39 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
-// Raise sends an external event. It returns when the event is committed. Errors: [ErrNotFound],
-// [ErrFull], [ErrInvalid] if it is encrypted and for a worker, and those of all requests.
-func (l *Leader) Raise(ctx context.Context, req RaiseRequest) error {
+// Raise sends an external event. It returns when the event is committed. Errors: [api.ErrNotFound],
+// [api.ErrFull], [api.ErrInvalid] if it is encrypted and for a worker, and those of all requests.
+func (l *Leader) Raise(ctx context.Context, req api.RaiseRequest) error {
 	_, err := l.raise(ctx, (*raiseCommand)(&req), nil)
 	return err
 }
 
-func (l *Leader) raise(ctx context.Context, req *raiseCommand, or *orStart) (a StartAnswer, _ error) {
+func (l *Leader) raise(ctx context.Context, req *raiseCommand, or *orStart) (a api.StartAnswer, _ error) {
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
 		return a, err
 	}
 	if err := cmp.Or(history.ValidateEventName(req.Name), history.ValidateMessageTags(req.Tags)); err != nil {
-		return a, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return a, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if len(req.Data) > history.MaxPayloadBytes {
-		return a, fmt.Errorf("%w: event of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Data), history.MaxPayloadBytes)
+		return a, fmt.Errorf("%w: event of %d bytes; at most %d are allowed", api.ErrTooLarge, len(req.Data), history.MaxPayloadBytes)
 	}
 	req.Trace = req.Trace.Clean()
 	return l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: req, orStart: or})
 }
 
-var errEncryptedForWorker = fmt.Errorf("%w: the event is encrypted, but a worker runs the orchestration, and workers have no key; send it without the payload key", ErrInvalid)
+var errEncryptedForWorker = fmt.Errorf("%w: the event is encrypted, but a worker runs the orchestration, and workers have no key; send it without the payload key", api.ErrInvalid)
 
-type raiseCommand RaiseRequest
+type raiseCommand api.RaiseRequest
 
 // ended returns the answer if the instance has ended before it took the event.
 func (r *raiseCommand) ended() error {
 	if r.RefuseEnded {
-		return ErrEnded
+		return api.ErrEnded
 	}
 	return nil
 }
@@ -46,10 +47,10 @@ func (r *raiseCommand) ended() error {
 func (r *raiseCommand) do(l *loop, q *request, in *loadedInstance) error {
 	switch {
 	case in.record == nil:
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	case in.record.Status.Ended():
-		l.answers.conclude(q, StartAnswer{}, r.ended())
+		l.answers.conclude(q, api.StartAnswer{}, r.ended())
 		return l.instances.noteLate(in, q)
 	case in.record.Worker != nil && r.Data.Encrypted(): // the orchestration would fail
 		q.done <- outcome{err: errEncryptedForWorker}

@@ -13,7 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -55,11 +57,11 @@ type gambler struct {
 	seen map[history.ExecutionID][][]byte
 
 	mu       sync.Mutex
-	acked    map[history.ExecutionID]InstanceRef // starts
-	issued   map[history.ExecutionID]int         // the round of each start that was not refused
-	round    int                                 // starts of the same round may happen in any order
-	recorded map[AttemptID]int                   // how often a result was acknowledged
-	sent     []ActivityResult
+	acked    map[history.ExecutionID]api.InstanceRef // starts
+	issued   map[history.ExecutionID]int             // the round of each start that was not refused
+	round    int                                     // starts of the same round may happen in any order
+	recorded map[contract.AttemptID]int              // how often a result was acknowledged
+	sent     []contract.ActivityResult
 	n        int
 	// How many additions to the counter were acknowledged, and how many may have been made.
 	least, most int
@@ -69,8 +71,8 @@ func newGambler(t *testing.T, s *story, seed uint64) *gambler {
 	return &gambler{
 		t: t, s: s, rng: rand.New(rand.NewPCG(seed, 0)),
 		seen:  map[history.ExecutionID][][]byte{},
-		acked: map[history.ExecutionID]InstanceRef{}, issued: map[history.ExecutionID]int{},
-		recorded: map[AttemptID]int{},
+		acked: map[history.ExecutionID]api.InstanceRef{}, issued: map[history.ExecutionID]int{},
+		recorded: map[contract.AttemptID]int{},
 	}
 }
 
@@ -160,7 +162,7 @@ func (g *gambler) step() {
 	case 2:
 		g.raise()
 	case 3:
-		req := TerminateRequest{Instance: ref(fmt.Sprint("icd"[g.rng.IntN(3):][:1], g.rng.IntN(6))), Reason: history.Payload("dice"), Recurse: g.rng.IntN(2) == 0}
+		req := api.TerminateRequest{Instance: ref(fmt.Sprint("icd"[g.rng.IntN(3):][:1], g.rng.IntN(6))), Reason: history.Payload("dice"), Recurse: g.rng.IntN(2) == 0}
 		l := g.s.leader
 		go func() { _, _ = l.Terminate(context.Background(), req) }()
 	case 4, 5, 6, 7:
@@ -238,7 +240,7 @@ func (g *gambler) start() {
 	if g.rng.IntN(3) == 0 {
 		name = g.entityProgram()
 	}
-	req := StartRequest{
+	req := api.StartRequest{
 		Instance: ref(fmt.Sprint("i", g.rng.IntN(6))), Name: name,
 		Tags: map[string]string{"odd": fmt.Sprint(g.n % 2)}, Version: []string{"", "v1"}[g.n/2%2],
 		Execution: history.ExecutionID(fmt.Sprint("x", g.n)), Input: bytes.Repeat([]byte("i"), g.rng.IntN(20)),
@@ -250,15 +252,15 @@ func (g *gambler) start() {
 		req.ScheduledStart = time.Now().Add(time.Duration(g.s.skew.Load()) + time.Duration(g.rng.IntN(3000))*time.Millisecond)
 	}
 	if g.rng.IntN(3) == 0 {
-		req.Reuse = ReusePolicy{}
+		req.Reuse = api.ReusePolicy{}
 		for st := history.Running; st <= history.Suspended; st++ {
-			req.Reuse[st] = Replace
+			req.Reuse[st] = api.ReuseReplace
 		}
 	} else if g.n%8 != 0 { // the others have no policy
-		req.Reuse = DefaultReuse()
+		req.Reuse = api.DefaultReuse()
 	}
 	if g.rng.IntN(2) == 0 {
-		req.Identity = RequestIdentity{ID: fmt.Sprint("r", g.n), Sent: time.Now().Add(time.Duration(g.s.skew.Load()))}
+		req.Identity = api.RequestIdentity{ID: fmt.Sprint("r", g.n), Sent: time.Now().Add(time.Duration(g.s.skew.Load()))}
 	}
 	l := g.s.leader
 	g.mu.Lock()
@@ -269,7 +271,7 @@ func (g *gambler) start() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		switch {
-		case errors.Is(err, ErrNotLeading): // unknown
+		case errors.Is(err, api.ErrNotLeading): // unknown
 		case err != nil:
 			delete(g.issued, req.Execution)
 		case !a.Started || a.Execution != req.Execution:
@@ -281,10 +283,10 @@ func (g *gambler) start() {
 }
 
 func (g *gambler) raise() {
-	req := RaiseRequest{Instance: ref(fmt.Sprint("if"[g.rng.IntN(2):][:1], g.rng.IntN(6))), Name: "go", Data: history.Payload("e")}
+	req := api.RaiseRequest{Instance: ref(fmt.Sprint("if"[g.rng.IntN(2):][:1], g.rng.IntN(6))), Name: "go", Data: history.Payload("e")}
 	if g.rng.IntN(2) == 0 {
 		g.n++
-		req.Identity = RequestIdentity{ID: fmt.Sprint("r", g.n), Sent: time.Now().Add(time.Duration(g.s.skew.Load()))}
+		req.Identity = api.RequestIdentity{ID: fmt.Sprint("r", g.n), Sent: time.Now().Add(time.Duration(g.s.skew.Load()))}
 	}
 	l := g.s.leader
 	go func() { _ = l.Raise(context.Background(), req) }() // it may fail; the events come back in what programs return
@@ -298,7 +300,7 @@ func (g *gambler) complete() {
 		return
 	}
 	task := given[len(given)-1-g.rng.IntN(min(len(given), 6))]
-	r := ActivityResult{Attempt: task.Attempt, Result: history.Payload(fmt.Sprintf("%d", task.Attempt.Fence.N))}
+	r := contract.ActivityResult{Attempt: task.Attempt, Result: history.Payload(fmt.Sprintf("%d", task.Attempt.Fence.N))}
 	if g.rng.IntN(4) == 0 {
 		r.Result, r.Failure = nil, &history.Failure{Type: "dice", Message: "bad luck"}
 	}
@@ -312,13 +314,13 @@ func (g *gambler) again() {
 	}
 	r := g.sent[g.rng.IntN(len(g.sent))]
 	if g.rng.IntN(2) == 0 {
-		g.s.leader.AttemptsLost("n", []AttemptID{r.Attempt})
+		g.s.leader.AttemptsLost("n", []contract.AttemptID{r.Attempt})
 		return
 	}
 	g.send(r)
 }
 
-func (g *gambler) send(r ActivityResult) {
+func (g *gambler) send(r contract.ActivityResult) {
 	g.sent = append(g.sent, r)
 	g.s.leader.Complete(r, func(err error) {
 		if err == nil {
@@ -353,7 +355,7 @@ func (g *gambler) settle() {
 		g.s.nodes.given = nil
 		g.s.nodes.mu.Unlock()
 		for _, task := range given {
-			g.send(ActivityResult{Attempt: task.Attempt, Result: history.Payload("end")})
+			g.send(contract.ActivityResult{Attempt: task.Attempt, Result: history.Payload("end")})
 		}
 		for range 6 {
 			g.raise()
@@ -364,7 +366,7 @@ func (g *gambler) settle() {
 	time.Sleep(5 * time.Hour) // the partition's clock may be ahead of the wall clock
 	synctest.Wait()
 	for e, at := range g.acked {
-		in, err := g.s.leader.Status(g.t.Context(), StatusRequest{Instance: at, Payloads: true})
+		in, err := g.s.leader.Status(g.t.Context(), api.StatusRequest{Instance: at, Payloads: true})
 		addr := partition.NewAddress(7, at.Hub, at.ID)
 		if rec, _ := partition.ReadRecord(state.Applied{Reader: g.s.db}, addr); rec != nil && rec.FirstExecution != "" {
 			in.Execution = rec.FirstExecution // it has continued as new since

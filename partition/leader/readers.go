@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
@@ -47,11 +49,11 @@ func newReaders(cfg Config, inputs *inputQueue, applied state.Applied) readers {
 		cfg: cfg, epoch: cfg.Log.Epoch(), inputs: inputs,
 		running: make(chan struct{}), ended: make(chan struct{}), wholeHistory: make(chan struct{}, 1),
 		state:    stateReader{applied: applied},
-		waiters:  waiters{by: make(map[InstanceRef][]*waiter), limit: cfg.Limits.Waiters},
+		waiters:  waiters{by: make(map[api.InstanceRef][]*waiter), limit: cfg.Limits.Waiters},
 		watchers: watchers{by: make(map[partition.Owner]*watched), limit: cfg.Limits.Watchers},
 		streams:  watchers{by: make(map[partition.Owner]*watched), limit: cfg.Limits.Watchers},
-		replies:  replies{waiters: make(map[InstanceRef][]*replyWaiter), limit: cfg.Limits.Waiters},
-		attempts: runningAttempts{by: make(map[AttemptID]runningAttempt)},
+		replies:  replies{waiters: make(map[api.InstanceRef][]*replyWaiter), limit: cfg.Limits.Waiters},
+		attempts: runningAttempts{by: make(map[contract.AttemptID]runningAttempt)},
 	}
 }
 
@@ -77,9 +79,9 @@ func (rd *readers) confirm(ctx context.Context) error {
 	err := rd.cfg.Log.Confirm(ctx)
 	switch {
 	case rd.ctx.Err() != nil:
-		return ErrNotLeading
+		return api.ErrNotLeading
 	case err != nil && !errors.Is(err, ctx.Err()): // ctx may have ended, too: a node that stops ends both
-		return fmt.Errorf("%w: %w", ErrNotLeading, err)
+		return fmt.Errorf("%w: %w", api.ErrNotLeading, err)
 	}
 	return err
 }
@@ -101,13 +103,13 @@ type stateReader struct {
 	ended   bool           // protected by gate
 }
 
-// read calls fn with the applied state, or returns [ErrNotLeading]. Entries may be applied
+// read calls fn with the applied state, or returns [api.ErrNotLeading]. Entries may be applied
 // while fn runs, so whatever needs more than one row uses [stateReader.readSnapshot].
 func (r *stateReader) read(fn func(partition.Reader) error) error {
 	r.gate.RLock()
 	if r.ended {
 		r.gate.RUnlock()
-		return ErrNotLeading
+		return api.ErrNotLeading
 	}
 	r.reads.Add(1)
 	r.gate.RUnlock()
@@ -115,7 +117,7 @@ func (r *stateReader) read(fn func(partition.Reader) error) error {
 	return surviving(func() error { return fn(r.applied) }, func() string { return "a read of the state" })
 }
 
-// readSnapshot calls fn with a snapshot of the applied state, or returns [ErrNotLeading].
+// readSnapshot calls fn with a snapshot of the applied state, or returns [api.ErrNotLeading].
 func (r *stateReader) readSnapshot(fn func(partition.Reader) error) error {
 	return r.read(func(partition.Reader) (err error) {
 		s := &state.Snapshot{State: r.applied}
@@ -154,6 +156,6 @@ func receive[T any](ctx context.Context, from <-chan T, ended <-chan struct{}) (
 	case value = <-from:
 		return value, nil
 	default:
-		return value, ErrNotLeading
+		return value, api.ErrNotLeading
 	}
 }

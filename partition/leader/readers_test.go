@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // stoppingLog ends a request while it refuses its read check, as a node does that stops.
@@ -23,7 +25,7 @@ func TestRefusedReadCheckOfACanceledRequest(t *testing.T) {
 	defer cancel()
 	rd := readers{cfg: Config{Log: stoppingLog{cancel: cancel}}, running: make(chan struct{})}
 	rd.begin(t.Context())
-	if err := rd.confirm(ctx); !errors.Is(err, ErrNotLeading) {
+	if err := rd.confirm(ctx); !errors.Is(err, api.ErrNotLeading) {
 		t.Errorf("got %v, want ErrNotLeading", err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -143,7 +144,7 @@ func (is *instances) loadReady() error {
 	next, err := is.state.Page(is.nextReady, to, func(key, _ []byte) (bool, error) {
 		addr, _, err := partition.ParseAddress(key)
 		if err == nil {
-			err = is.takeReady(InstanceRef{addr.Hub, addr.ID})
+			err = is.takeReady(api.InstanceRef{Hub: addr.Hub, ID: addr.ID})
 		}
 		return !is.overflows.reading || is.wantsOverflow(), err
 	})
@@ -166,7 +167,7 @@ func (is *instances) beginReading() {
 }
 
 // takeReady queues an instance of the ready list, if its line has room.
-func (is *instances) takeReady(ref InstanceRef) error {
+func (is *instances) takeReady(ref api.InstanceRef) error {
 	in, err := is.load(ref)
 	if err != nil || in.record == nil || in.resting || in.record.Stored == 0 || in.record.IsHeld() {
 		return err

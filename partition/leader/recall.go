@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -124,14 +125,14 @@ func (r *recollection) read(part uint32, hub history.TaskHub) error {
 // add counts one instance.
 func (r *recollection) add(a partition.Address) error {
 	if r.leadership.Err() != nil {
-		return ErrNotLeading
+		return api.ErrNotLeading
 	}
 	r.reads++
 	rec, err := partition.ReadRecord(r.state, a)
 	if rec == nil {
 		return err
 	}
-	n, ended := notice{state: describe(InstanceRef{}, rec)}, rec.Status.Ended()
+	n, ended := notice{state: describe(api.InstanceRef{}, rec)}, rec.Status.Ended()
 	ran := rec.Status != history.Pending && (!ended || rec.LastID != history.NoID)
 	for i := range r.minutes {
 		m := &r.minutes[i]

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -22,7 +23,7 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 		if (update != nil || call != nil) && history.IsMessageRequest(q.identity.ID) {
 			break
 		}
-		q.done <- outcome{err: fmt.Errorf("%w: only starts, events and signals can have a receipt", ErrInvalid)}
+		q.done <- outcome{err: fmt.Errorf("%w: only starts, events and signals can have a receipt", api.ErrInvalid)}
 		return true, nil
 	}
 	sent, since, until := q.identity.Sent, l.now.Add(-history.ReceiptAge), l.now.Add(maxAheadOfClock)
@@ -62,13 +63,13 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 		if receipt.Code == codeOK && !q.identity.Direct && history.IsMessageRequest(q.identity.ID) && sent.After(receipt.Sent) && !sent.After(until) {
 			partition.RenewReceipt(&l.state, in.addr, q.identity.ID, *receipt, sent, l.now, since, until)
 		}
-		l.answer(q, StartAnswer{Execution: receipt.Execution, Started: receipt.Started}, errorOf(receipt.Code))
+		l.answer(q, api.StartAnswer{Execution: receipt.Execution, Started: receipt.Started}, errorOf(receipt.Code))
 	case sent.Before(since):
-		// No [ExpiredError]: the caller cannot know that no other sender has had success.
-		l.answer(q, StartAnswer{}, fmt.Errorf("%w: it was first sent at %s, and the partition's clock shows %s",
-			ErrRequestExpired, sent.UTC().Format(time.RFC3339), l.now.Format(time.RFC3339)))
+		// No [api.ExpiredError]: the caller cannot know that no other sender has had success.
+		l.answer(q, api.StartAnswer{}, fmt.Errorf("%w: it was first sent at %s, and the partition's clock shows %s",
+			api.ErrRequestExpired, sent.UTC().Format(time.RFC3339), l.now.Format(time.RFC3339)))
 	case sent.After(until):
-		q.done <- outcome{err: fmt.Errorf("%w: it was first sent at %s, which is more than a day ahead of the partition's clock", ErrInvalid, sent.UTC().Format(time.RFC3339))}
+		q.done <- outcome{err: fmt.Errorf("%w: it was first sent at %s, which is more than a day ahead of the partition's clock", api.ErrInvalid, sent.UTC().Format(time.RFC3339))}
 	default:
 		return false, nil
 	}
@@ -118,7 +119,7 @@ func (an *answers) sumOf(q *request) []byte {
 func (q *request) retriesRun(r *partition.Record, receipt *partition.Receipt) bool {
 	start, ok := q.command.(*startCommand)
 	return ok && history.IsMessageRequest(q.identity.ID) && q.identity.Sent.After(receipt.Sent) && receipt.Code == codeOK &&
-		r != nil && r.StartedAs() == receipt.Execution && r.Status.Ended() && r.Status != history.Completed && start.Reuse[r.Status] == Replace
+		r != nil && r.StartedAs() == receipt.Execution && r.Status.Ended() && r.Status != history.Completed && start.Reuse[r.Status] == api.ReuseReplace
 }
 
 // tiedToEndedRun returns the receipt of an unhandled update that cannot be tried again. One that has had an effect,

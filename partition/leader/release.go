@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/private"
 )
 
@@ -114,11 +115,11 @@ func (l *loop) failWaiting() {
 	fail := func(messages []*message) {
 		for _, m := range messages {
 			if m.recorded != nil {
-				m.recorded(ErrNotLeading)
+				m.recorded(api.ErrNotLeading)
 			}
 			if m.attempt != nil {
 				for _, recorded := range m.attempt.duplicates {
-					recorded(ErrNotLeading)
+					recorded(api.ErrNotLeading)
 				}
 			}
 		}
@@ -135,7 +136,7 @@ func (l *loop) failWaiting() {
 	}
 	for _, e := range append(l.inFlight, l.state.open) {
 		for _, r := range e.recorded {
-			r.fn(ErrNotLeading)
+			r.fn(api.ErrNotLeading)
 		}
 	}
 	l.streamWrites.end()
@@ -144,7 +145,7 @@ func (l *loop) failWaiting() {
 	}
 	for _, lane := range l.lanes.inLanes {
 		for _, call := range lane.calls {
-			call.done(LaneAnswer{}, ErrNotLeading)
+			call.done(LaneAnswer{}, api.ErrNotLeading)
 		}
 		for _, d := range lane.held {
 			d.fail()

@@ -5,28 +5,29 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/suspicion"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // RetryNow ends the back-off of an activity, and any hold of it or its name. It returns when that is committed. Errors:
-// [ErrNotFound], an [ErrStale] that says what the activity does if it is not in a back-off, and
+// [api.ErrNotFound], an [api.ErrStale] that says what the activity does if it is not in a back-off, and
 // those of all requests.
-func (l *Leader) RetryNow(ctx context.Context, req RetryNowRequest) error {
+func (l *Leader) RetryNow(ctx context.Context, req api.RetryNowRequest) error {
 	return l.repair(ctx, req.Activity, req.Identity, (*retryNowCommand)(&req))
 }
 
-// Resolve ends a pending activity by hand. It returns when that is committed. Errors: [ErrNotFound],
-// [ErrStale] if the activity is not pending, and those of all requests.
-func (l *Leader) Resolve(ctx context.Context, req ResolveRequest) error {
+// Resolve ends a pending activity by hand. It returns when that is committed. Errors: [api.ErrNotFound],
+// [api.ErrStale] if the activity is not pending, and those of all requests.
+func (l *Leader) Resolve(ctx context.Context, req api.ResolveRequest) error {
 	if err := validateOutcome(req.Result, req.Failure); err != nil {
 		return err
 	}
 	return l.repair(ctx, req.Activity, req.Identity, (*resolveCommand)(&req))
 }
 
-func (l *Leader) repair(ctx context.Context, of PendingActivity, who RequestIdentity, c command) error {
+func (l *Leader) repair(ctx context.Context, of api.PendingActivity, who api.RequestIdentity, c command) error {
 	validate, stale := validateTarget, notPending
 	if _, resolves := c.(*resolveCommand); resolves && of.Instance.ID.IsEntity() && of.TaskID == history.NoID {
 		validate, stale = validateEntity, notHeld
@@ -36,21 +37,21 @@ func (l *Leader) repair(ctx context.Context, of PendingActivity, who RequestIden
 	}
 	_, err := l.call(ctx, &request{instance: of.Instance, run: of.Run, identity: who, command: c})
 	var busy *busyActivity
-	if errors.Is(err, ErrStale) && !errors.As(err, &busy) {
+	if errors.Is(err, api.ErrStale) && !errors.As(err, &busy) {
 		return stale // the answer was remembered, without its text
 	}
 	return err
 }
 
-// busyActivity is an [ErrStale] that says what an activity does instead of waiting.
+// busyActivity is an [api.ErrStale] that says what an activity does instead of waiting.
 type busyActivity struct{ text string }
 
 func (e *busyActivity) Error() string { return e.text }
-func (e *busyActivity) Unwrap() error { return ErrStale }
+func (e *busyActivity) Unwrap() error { return api.ErrStale }
 
 var notPending = &busyActivity{"it is not pending: it has ended, or the current execution has no activity with this number"}
 
-type retryNowCommand RetryNowRequest
+type retryNowCommand api.RetryNowRequest
 
 func (r *retryNowCommand) do(l *loop, q *request, in *loadedInstance) error {
 	a, err := q.pendingActivity(l, in, r.Activity.TaskID)
@@ -64,13 +65,13 @@ func (r *retryNowCommand) do(l *loop, q *request, in *loadedInstance) error {
 	due, runs := a.state == attemptQueued || !a.row.NextAttempt.After(l.now), a.state == attemptRunning
 	released := !runs && a.row.Outside.IsZero() && l.cfg.Warden != nil && l.cfg.Warden.Release(activityWork(a.id.Hub, a.row))
 	if err := refuseRetry(in.record, a.row, runs, due && !released); err != nil {
-		l.answers.conclude(q, StartAnswer{}, err)
+		l.answers.conclude(q, api.StartAnswer{}, err)
 		return nil
 	}
 	if !due {
 		l.timers.addAll(partition.EndBackoff(&l.state, in.addr, a.id.TaskID, a.row, l.now))
 	}
-	l.answers.conclude(q, StartAnswer{}, nil)
+	l.answers.conclude(q, api.StartAnswer{}, nil)
 	return nil
 }
 
@@ -96,7 +97,7 @@ func refuseRetry(rec *partition.Record, a *partition.Activity, runs, due bool) e
 	return &busyActivity{fmt.Sprintf("%q is not in a back-off: attempt %d %s", a.Name, a.Attempt, doing)}
 }
 
-type resolveCommand ResolveRequest
+type resolveCommand api.ResolveRequest
 
 func (r *resolveCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.entity != nil {
@@ -125,7 +126,7 @@ func (r *resolveCommand) do(l *loop, q *request, in *loadedInstance) error {
 // answered, and the result is nil.
 func (q *request) pendingActivity(l *loop, in *loadedInstance, taskID int32) (*attempt, error) {
 	if in.record == nil {
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil, nil
 	}
 	a, err := l.activities.pending(in, taskID)
@@ -137,7 +138,7 @@ func (q *request) pendingActivity(l *loop, in *loadedInstance, taskID int32) (*a
 			return nil, err
 		}
 	}
-	l.answers.conclude(q, StartAnswer{}, notPending)
+	l.answers.conclude(q, api.StartAnswer{}, notPending)
 	return nil, nil
 }
 

@@ -3,6 +3,7 @@ package leader
 import (
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -95,7 +96,7 @@ func (ac *activities) holdForLocal(a *attempt) {
 }
 
 // recoverForLocal ends such a task when its wait is over.
-func (ac *activities) recoverForLocal(ref InstanceRef, id int32, row *partition.Activity) error {
+func (ac *activities) recoverForLocal(ref api.InstanceRef, id int32, row *partition.Activity) error {
 	if row.NextAttempt.After(ac.now) {
 		return nil
 	}
@@ -119,11 +120,11 @@ func describeRepairWait(c *history.Cause, row *partition.Activity) {
 	setCode(c, why)
 }
 
-// maxFailing bounds the tasks in a [Forecast].
+// maxFailing bounds the tasks in a [api.Forecast].
 const maxFailing = 10_000
 
 // forecastFailing lists the activities with a name that have failed, and wait for their next attempt.
-func (rd *readers) forecastFailing(s partition.Reader, addr partition.Address, name string, f *Forecast) error {
+func (rd *readers) forecastFailing(s partition.Reader, addr partition.Address, name string, f *api.Forecast) error {
 	now := rd.cfg.Clock()
 	return partition.ReadActivities(s, addr, func(id int32, row *partition.Activity) bool {
 		if row.NextAttempt.After(now) && row.Name == name {

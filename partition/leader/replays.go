@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -44,11 +46,11 @@ func (ep *episodes) offerHistory(in *loadedInstance, j *job) {
 	j.request.History, j.request.Pages = r.whole, r.pages
 }
 
-// whole is [EpisodeRequest].History.
+// whole is [contract.EpisodeRequest].History.
 func (r *pastReader) whole(ctx context.Context) (all []history.Event, err error) {
 	if most := r.cfg.Memory.Replays.Size(); r.wholeBytes > most {
 		return nil, fmt.Errorf("%w: its history of %d MiB must be sent to the program that has its code, and the node has %d MiB for that",
-			ErrNoMemory, r.wholeBytes>>20, most>>20)
+			contract.ErrNoMemory, r.wholeBytes>>20, most>>20)
 	}
 	err = r.read(ctx, wholeCopies*r.wholeBytes, nil, func(page []history.Event) error {
 		all = append(all, page...)
@@ -60,7 +62,7 @@ func (r *pastReader) whole(ctx context.Context) (all []history.Event, err error)
 	return all, nil
 }
 
-// pages is [EpisodeRequest].Pages.
+// pages is [contract.EpisodeRequest].Pages.
 func (r *pastReader) pages(ctx context.Context, fn func([]history.Event) error) error {
 	return r.read(ctx, replayCopies*r.replayBytes, needsOnlySize, fn)
 }
@@ -145,7 +147,7 @@ func (rd *readers) takeForRead(ctx context.Context, bytes int64) (need, error) {
 	case err == nil:
 		return n, nil
 	case rd.ctx.Err() != nil:
-		return need{}, ErrNotLeading
+		return need{}, api.ErrNotLeading
 	}
 	return need{}, err
 }

@@ -3,26 +3,27 @@ package leader
 import (
 	"sync"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
 // replies are the callers that wait for replies to updates. It is safe for concurrent use.
 type replies struct {
 	mu      sync.Mutex // protects the fields below
-	waiters map[InstanceRef][]*replyWaiter
+	waiters map[api.InstanceRef][]*replyWaiter
 	count   int
 	limit   int
 }
 
 // replyWaiter is a caller that waits for the reply to one update.
 type replyWaiter struct {
-	ref     InstanceRef
+	ref     api.InstanceRef
 	request string
 	name    string // of the update
 	// firstExecution names the instance that got the update. It is empty until the loop has seen
 	// the request.
 	firstExecution history.ExecutionID
-	told           chan UpdateReply // capacity 1
+	told           chan api.UpdateReply // capacity 1
 }
 
 // add lets w wait. The caller must send its request only afterwards, or it may miss the reply.
@@ -30,7 +31,7 @@ func (rs *replies) add(w *replyWaiter) error {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if rs.count >= rs.limit {
-		return ErrOverloaded
+		return api.ErrOverloaded
 	}
 	rs.count++
 	rs.waiters[w.ref] = append(rs.waiters[w.ref], w)
@@ -45,7 +46,7 @@ func (rs *replies) remove(w *replyWaiter) {
 }
 
 // keep removes the waiters of an instance for which kept returns false. Call it with mu held.
-func (rs *replies) keep(ref InstanceRef, kept func(*replyWaiter) bool) {
+func (rs *replies) keep(ref api.InstanceRef, kept func(*replyWaiter) bool) {
 	all := rs.waiters[ref]
 	left := all[:0]
 	for _, w := range all {
@@ -86,7 +87,7 @@ func (rs *replies) setRun(w *replyWaiter, first history.ExecutionID) {
 }
 
 // end tells all callers that wait for an instance that it has ended without a reply.
-func (rs *replies) end(ref InstanceRef, firstExecution history.ExecutionID) {
+func (rs *replies) end(ref api.InstanceRef, firstExecution history.ExecutionID) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.keep(ref, func(w *replyWaiter) bool {

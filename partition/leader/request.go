@@ -4,14 +4,16 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // request is a command for an instance, on its way through the loop until its caller has an
 // answer.
 type request struct {
-	instance InstanceRef
-	run      Run
-	identity RequestIdentity
+	instance api.InstanceRef
+	run      api.Run
+	identity api.RequestIdentity
 	command  command
 	orStart  *orStart     // of a message that starts its run if none is open
 	waiter   *replyWaiter // of an update
@@ -34,14 +36,14 @@ type command interface {
 
 // outcome is the answer to a request.
 type outcome struct {
-	answer StartAnswer
-	reply  *UpdateReply // of an update; nil: the caller must wait for it
-	purged int64        // how many instances a purge has deleted
+	answer api.StartAnswer
+	reply  *api.UpdateReply // of an update; nil: the caller must wait for it
+	purged int64            // how many instances a purge has deleted
 	err    error
 }
 
 // call sends a request through the loop and waits for the answer.
-func (l *Leader) call(ctx context.Context, q *request) (StartAnswer, error) {
+func (l *Leader) call(ctx context.Context, q *request) (api.StartAnswer, error) {
 	o, err := l.await(ctx, q)
 	return o.answer, err
 }
@@ -107,20 +109,20 @@ func (q *request) handle(l *loop) error {
 	}
 	if in.record != nil {
 		if err := q.run.Check(in.record.StartedAs()); err != nil {
-			l.answer(q, StartAnswer{}, err)
+			l.answer(q, api.StartAnswer{}, err)
 			return nil
 		}
 	}
 	if l.freezeRefuses(q) {
-		l.answer(q, StartAnswer{}, ErrFrozen) // after a commit: a newer leader may have executed an earlier copy
+		l.answer(q, api.StartAnswer{}, api.ErrFrozen) // after a commit: a newer leader may have executed an earlier copy
 		return nil
 	}
 	if l.stillPaused() && !allowedWhilePaused(q.command) {
-		q.done <- outcome{err: ErrPaused}
+		q.done <- outcome{err: api.ErrPaused}
 		return nil
 	}
 	if err := q.checkOrchestrator(l, in); err != nil {
-		l.answers.conclude(q, StartAnswer{}, err)
+		l.answers.conclude(q, api.StartAnswer{}, err)
 		return nil
 	}
 	if q.orStart != nil && (in.record == nil || in.record.Status.Ended()) {
@@ -133,7 +135,7 @@ func (q *request) handle(l *loop) error {
 	return q.command.do(l, q, in)
 }
 
-func (q *request) fail() { q.done <- outcome{err: ErrNotLeading} }
+func (q *request) fail() { q.done <- outcome{err: api.ErrNotLeading} }
 
 // known answers a request that was answered before, and refuses one for which that is no longer
 // known. It returns false for a new one.
@@ -152,18 +154,18 @@ func (q *request) known(l *loop, in *loadedInstance) (bool, error) {
 	start, isStart := q.command.(*startCommand)
 	switch sent := q.identity.Sent; {
 	case remembered != nil:
-		l.answer(q, StartAnswer{Execution: remembered.Execution, Started: remembered.Started}, errorOf(remembered.Code))
+		l.answer(q, api.StartAnswer{Execution: remembered.Execution, Started: remembered.Started}, errorOf(remembered.Code))
 	case isStart && in.record != nil && in.record.IsExecution(start.Execution):
 		// The answer is forgotten, but the record knows this start. The caller may still wait for
 		// the end of the instance.
-		l.answer(q, StartAnswer{start.Execution, true}, nil)
+		l.answer(q, api.StartAnswer{Execution: start.Execution, Started: true}, nil)
 	case sent.Before(accepted):
 		// Nothing remembers whether an earlier copy was executed, here or in the cluster of the backup.
 		// The clock can be behind the restore, or behind the clock of a client whose instance was purged.
 		// Then requests are accepted as of that moment.
-		l.answer(q, StartAnswer{}, &ExpiredError{Clock: later(l.now, accepted)})
+		l.answer(q, api.StartAnswer{}, &api.ExpiredError{Clock: later(l.now, accepted)})
 	case sent.After(l.now.Add(24 * time.Hour)):
-		q.done <- outcome{err: fmt.Errorf("%w: it was first sent at %s, which is more than a day ahead of the partition's clock", ErrInvalid, sent.Format(time.RFC3339))}
+		q.done <- outcome{err: fmt.Errorf("%w: it was first sent at %s, which is more than a day ahead of the partition's clock", api.ErrInvalid, sent.Format(time.RFC3339))}
 	default:
 		return false, nil
 	}
@@ -172,7 +174,7 @@ func (q *request) known(l *loop, in *loadedInstance) (bool, error) {
 
 // requestKey names a request with an identity.
 type requestKey struct {
-	ref     InstanceRef
+	ref     api.InstanceRef
 	request string
 	sent    int64
 }

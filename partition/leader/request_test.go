@@ -6,7 +6,9 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // Nodes of the version before have a single text where requests now have a trace. Both versions
@@ -15,7 +17,7 @@ func TestTracesBetweenNodes(t *testing.T) {
 	type before struct{ TraceParent string }
 	trace := history.Trace{Parent: "00-1", State: "a=1"}
 	for _, message := range []any{
-		&StartRequest{Name: "o", Trace: trace}, &SignalRequest{Operation: "add", Trace: trace}, &RaiseRequest{Name: "e", Trace: trace}, &ActivityTask{Name: "a", Trace: trace},
+		&api.StartRequest{Name: "o", Trace: trace}, &api.SignalRequest{Operation: "add", Trace: trace}, &api.RaiseRequest{Name: "e", Trace: trace}, &contract.ActivityTask{Name: "a", Trace: trace},
 	} {
 		read := func(data []byte, err error) any {
 			into := reflect.New(reflect.TypeOf(message).Elem()).Interface()

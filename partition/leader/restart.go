@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -12,14 +13,14 @@ import (
 // Origin returns a request that starts an instance again: with the same name, version, input, tags and
 // timeout, and without a parent. If the instance has continued as new, that is the start of its
 // present execution. The caller adds an execution ID and an identity. The answer is linearizable.
-func (l *Leader) Origin(ctx context.Context, req OriginRequest) (StartRequest, error) {
-	if err := validateTarget(req.Instance, RequestIdentity{}); err != nil {
-		return StartRequest{}, err
+func (l *Leader) Origin(ctx context.Context, req api.OriginRequest) (api.StartRequest, error) {
+	if err := validateTarget(req.Instance, api.RequestIdentity{}); err != nil {
+		return api.StartRequest{}, err
 	}
 	if err := l.loop.readers.confirm(ctx); err != nil {
-		return StartRequest{}, err
+		return api.StartRequest{}, err
 	}
-	again := StartRequest{Instance: req.Instance}
+	again := api.StartRequest{Instance: req.Instance}
 	addr := partition.NewAddress(l.loop.cfg.Partition, req.Instance.Hub, req.Instance.ID)
 	err := l.loop.readers.readRun(addr, req.Run, func(s partition.Reader, rec *partition.Record) error {
 		first, err := firstEvents(s, addr, rec)
@@ -42,9 +43,9 @@ func (l *Leader) Origin(ctx context.Context, req OriginRequest) (StartRequest, e
 }
 
 // copyStart sets what the start has in common with an earlier one, which was made at the given time.
-func copyStart(r *StartRequest, rec *partition.Record, started *history.ExecutionStarted, created time.Time) {
+func copyStart(r *api.StartRequest, rec *partition.Record, started *history.ExecutionStarted, created time.Time) {
 	r.Name, r.Version, r.Input, r.Tags = started.Name, started.Version, started.Input, started.Tags
-	r.Replaces, r.Queue = Run(rec.StartedAs()), rec.Place.Queue()
+	r.Replaces, r.Queue = api.Run(rec.StartedAs()), rec.Place.Queue()
 	if !started.Deadline.IsZero() {
 		r.Timeout = max(started.Deadline.Sub(later(created, started.ScheduledStart)), time.Nanosecond)
 	}

@@ -5,21 +5,23 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // result is an input: how an attempt ended.
 type result struct {
-	ActivityResult
+	contract.ActivityResult
 	recorded func(error) // see [Leader.Complete]
 }
 
-func (r *result) fail() { r.recorded(ErrNotLeading) }
+func (r *result) fail() { r.recorded(api.ErrNotLeading) }
 
 func (r *result) handle(l *loop) error {
 	id := r.Attempt
-	in, err := l.instances.load(InstanceRef{id.Hub, id.Instance})
+	in, err := l.instances.load(api.InstanceRef{Hub: id.Hub, ID: id.Instance})
 	if err == nil {
 		err = l.activities.recovery.adoptByResult(in, id)
 	}
@@ -93,7 +95,7 @@ func (r *result) answerWhenWritten(a *attempt) func(error) {
 		return r.recorded
 	}
 	recorded := r.recorded
-	return func(err error) { recorded(cmp.Or(err, ErrStale)) }
+	return func(err error) { recorded(cmp.Or(err, api.ErrStale)) }
 }
 
 // finishAttempt is like finish for an outcome that is the attempt's own. So a success keeps what it has written.
@@ -122,11 +124,11 @@ func (r *result) message(now time.Time) *message {
 func (ac *activities) handleStrayResult(r *result) {
 	switch epoch := r.Attempt.Fence.Epoch; {
 	case epoch > ac.epoch:
-		r.recorded(ErrNotLeading) // a newer leader dispatched the attempt
+		r.recorded(api.ErrNotLeading) // a newer leader dispatched the attempt
 	case epoch == ac.epoch || ac.recovery.surveyed:
 		ac.refuseResult(r.recorded)
 	case !ac.recovery.postpone(r): // the survey may find the attempt
-		r.recorded(ErrOverloaded)
+		r.recorded(api.ErrOverloaded)
 	}
 }
 
@@ -216,7 +218,7 @@ func (ac *activities) finish(a *attempt, m *message) error {
 // lostAttempts is an input: attempts whose node is dead.
 type lostAttempts struct {
 	node string
-	ids  []AttemptID
+	ids  []contract.AttemptID
 }
 
 func (lostAttempts) fail() {}
@@ -265,8 +267,8 @@ func (ac *activities) replace(a *attempt, node, why string, ran time.Duration, o
 }
 
 // runningAttempt returns an attempt if it is the newest one of its activity and a node has it.
-func (ac *activities) runningAttempt(id AttemptID) *attempt {
-	in := ac.instances.loaded[InstanceRef{id.Hub, id.Instance}]
+func (ac *activities) runningAttempt(id contract.AttemptID) *attempt {
+	in := ac.instances.loaded[api.InstanceRef{Hub: id.Hub, ID: id.Instance}]
 	if in == nil {
 		return nil
 	}

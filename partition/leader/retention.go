@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -238,7 +239,7 @@ func (r *retention) purge(e partition.Ended) (bool, error) { return r.remove(e, 
 
 // remove deletes an ended instance. It returns false if something still needs the instance.
 func (r *retention) remove(e partition.Ended, why partition.Deletion) (bool, error) {
-	in, err := r.purger.instances.load(InstanceRef{e.Hub, e.ID})
+	in, err := r.purger.instances.load(api.InstanceRef{Hub: e.Hub, ID: e.ID})
 	if err != nil {
 		return false, err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -35,7 +36,7 @@ func (s *story) settings(hub history.TaskHub) history.HubSettings {
 
 // archive notes what is archived. The directory "full" takes nothing. The disk of "remote" does not answer
 // before it is mounted.
-func (s *story) archive(ctx context.Context, dir string, instances []InstanceRef) error {
+func (s *story) archive(ctx context.Context, dir string, instances []api.InstanceRef) error {
 	switch dir {
 	case "full":
 		return errors.New("no space left")

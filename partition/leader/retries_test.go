@@ -11,7 +11,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
@@ -26,7 +28,7 @@ func TestActivitiesInBackOffNeedNoMemory(t *testing.T) {
 		s.startMany("r", "retry:4", waiting)
 		synctest.Wait()
 		for i := range waiting {
-			s.leader.Complete(ActivityResult{
+			s.leader.Complete(contract.ActivityResult{
 				Attempt: s.newestAttempt(fmt.Sprintf("r-%d#0", i), ""), Failure: &history.Failure{Message: "no"},
 			}, func(error) {})
 		}
@@ -55,7 +57,7 @@ func TestInstancesThatRestNeedLittleMemory(t *testing.T) {
 		s.lead()
 		s.startMany("e", "echo", waiting)
 		for i := range waiting {
-			if err := s.leader.Signal(t.Context(), SignalRequest{Entity: ref(fmt.Sprint("@counter@", i)), Operation: "add:1"}); err != nil {
+			if err := s.leader.Signal(t.Context(), api.SignalRequest{Entity: ref(fmt.Sprint("@counter@", i)), Operation: "add:1"}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -122,7 +124,7 @@ func TestRetriesOfFanOutsReadTheirOwnInputs(t *testing.T) {
 			}
 		}()
 		for i := range 2 {
-			if _, err := l.Start(ctx, StartRequest{Instance: ref(fmt.Sprint("r", i)), Name: "fanretry", Execution: "x"}); err != nil {
+			if _, err := l.Start(ctx, api.StartRequest{Instance: ref(fmt.Sprint("r", i)), Name: "fanretry", Execution: "x"}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -135,11 +137,11 @@ func TestRetriesOfFanOutsReadTheirOwnInputs(t *testing.T) {
 			}
 			log.bytes.Store(0)
 			for i := range activities { // the next attempts begin in this order, too
-				for _, task := range []ActivityTask{given[i], given[activities+i]} {
+				for _, task := range []contract.ActivityTask{given[i], given[activities+i]} {
 					if got := int32(task.Input[input]); got != task.Attempt.TaskID {
 						t.Fatalf("round %d: activity %d got the input of %d", round, task.Attempt.TaskID, got)
 					}
-					l.Complete(ActivityResult{Attempt: task.Attempt, Failure: &history.Failure{Message: "the service is down"}}, func(error) {})
+					l.Complete(contract.ActivityResult{Attempt: task.Attempt, Failure: &history.Failure{Message: "the service is down"}}, func(error) {})
 					time.Sleep(time.Millisecond)
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
@@ -121,12 +122,12 @@ func (rv *revivals) nextOf(s *quietSweep) (_ *loadedInstance, err error) {
 	if err != nil || found.ID == "" {
 		return nil, err
 	}
-	return rv.instances.load(InstanceRef{s.hub, found.ID})
+	return rv.instances.load(api.InstanceRef{Hub: s.hub, ID: found.ID})
 }
 
 // repeatIfUnanswered plans another sweep if no code has answered an extra turn. The workers may never change again.
 func (rv *revivals) repeatIfUnanswered(in *loadedInstance, j *job) {
-	if j.err != nil && !errors.Is(j.err, ErrMismatch) {
+	if j.err != nil && !errors.Is(j.err, contract.ErrMismatch) {
 		delete(rv.workers, in.ref.Hub)
 		rv.plan()
 	}

@@ -7,55 +7,56 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // findingsAbout returns the findings, unless the instance has run since.
-func findingsAbout(f *RewindFindings, rec *partition.Record) RewindFindings {
+func findingsAbout(f *api.RewindFindings, rec *partition.Record) api.RewindFindings {
 	if f == nil || f.Execution != rec.Execution {
-		return RewindFindings{}
+		return api.RewindFindings{}
 	}
 	return *f
 }
 
 // Rewind lets an instance that has failed run on. It returns when that is committed. Errors:
-// [ErrNotFound], [ErrNotRewindable], and those of all requests.
-func (l *Leader) Rewind(ctx context.Context, req RewindRequest) error {
+// [api.ErrNotFound], [api.ErrNotRewindable], and those of all requests.
+func (l *Leader) Rewind(ctx context.Context, req api.RewindRequest) error {
 	if err := cmp.Or(req.Undone.Validate(), req.Guard.Validate()); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*rewindCommand)(&req)})
 }
 
-type rewindCommand RewindRequest
+type rewindCommand api.RewindRequest
 
 func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 	switch {
 	case in.record == nil:
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	case in.record.IsClaiming():
 		return r.decide(l, q, in)
 	case in.record.Status != history.Failed:
-		l.answer(q, StartAnswer{}, fmt.Errorf("%w: it has not failed; it is %s", ErrNotRewindable, in.record.ShownStatus()))
+		l.answer(q, api.StartAnswer{}, fmt.Errorf("%w: it has not failed; it is %s", api.ErrNotRewindable, in.record.ShownStatus()))
 		return nil
 	}
 	found := findingsAbout(r.Found, in.record)
 	if found.Refusal != "" {
-		l.answer(q, StartAnswer{}, fmt.Errorf("%w: %s", ErrNotRewindable, found.Refusal))
+		l.answer(q, api.StartAnswer{}, fmt.Errorf("%w: %s", api.ErrNotRewindable, found.Refusal))
 		return nil
 	}
 	// The loop cannot wait for memory, so the caller does. Short histories are read too quickly to add up.
 	if pool := l.cfg.Memory.Replays; in.record.Bytes > pool.Size()/4 && pool.Used() > pool.Size()/2 {
-		q.done <- outcome{err: fmt.Errorf("%w: %w", ErrOverloaded, errMemoryBusy)}
+		q.done <- outcome{err: fmt.Errorf("%w: %w", api.ErrOverloaded, errMemoryBusy)}
 		return nil
 	}
 	before := *in.record
 	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes, Guard: r.Guard})
-	if errors.Is(err, ErrNotRewindable) {
-		l.answer(q, StartAnswer{}, err)
+	if errors.Is(err, api.ErrNotRewindable) {
+		l.answer(q, api.StartAnswer{}, err)
 		return nil
 	}
 	if err == nil && r.Found != nil && r.Found.Scheduled {
@@ -64,12 +65,12 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if err != nil {
 		return err
 	}
-	l.answers.conclude(q, StartAnswer{}, nil)
+	l.answers.conclude(q, api.StartAnswer{}, nil)
 	return nil
 }
 
 // rewind lets an instance that has ended run on from before its failure. If that is not possible, it
-// returns [ErrNotRewindable], and nothing has changed.
+// returns [api.ErrNotRewindable], and nothing has changed.
 //
 // The next turn writes the same rows of history that this entry deletes. The pieces of a large row go to
 // the log before their entry, so that turn needs another entry: this one would delete them.
@@ -92,12 +93,12 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 	return ep.runOn(in, fx)
 }
 
-// refuseLargeRewind returns [ErrNotRewindable] if the node has too little memory for a rewind, which reads the whole
+// refuseLargeRewind returns [api.ErrNotRewindable] if the node has too little memory for a rewind, which reads the whole
 // history.
 func refuseLargeRewind(b *memory.Budget, rec *partition.Record) error {
 	if most := b.Replays.Size() + b.Executions; rec.Bytes > most {
 		return fmt.Errorf("%w: its history has %d MiB, and the node has memory for %d MiB; give the nodes more memory, or restart it instead",
-			ErrNotRewindable, rec.Bytes>>20, most>>20)
+			api.ErrNotRewindable, rec.Bytes>>20, most>>20)
 	}
 	return nil
 }
@@ -121,7 +122,7 @@ func (m *rewindMemory) Reserve(bytes int) (partition.Reader, error) {
 	m.payloads += int64(bytes)
 	if most := m.budget.Replays.Size() + m.budget.Executions; m.payloads > most {
 		return nil, fmt.Errorf("%w: the inputs and results that it needs again have more than the %d MiB for which the node has memory; give the nodes more memory, or restart it instead",
-			ErrNotRewindable, most>>20)
+			api.ErrNotRewindable, most>>20)
 	}
 	m.budget.Replays.Add(int64(bytes))
 	m.held += int64(bytes)
@@ -177,7 +178,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 		return nil
 	}
 	var problem error
-	if RewoundWithParent(in.record.Status) {
+	if api.RewoundWithParent(in.record.Status) {
 		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone, Guard: note.Guard, WithParent: true}
 		if note.Asked {
 			o.Asked = rewound.Start
@@ -187,7 +188,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 			dl.discardRecorded(m)
 			return nil
 		}
-		if !errors.Is(problem, ErrNotRewindable) {
+		if !errors.Is(problem, api.ErrNotRewindable) {
 			return problem
 		}
 	}

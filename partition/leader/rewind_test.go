@@ -4,11 +4,12 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
 func (s *story) rewind(c storyCommand) {
-	req := RewindRequest{Instance: ref(c.arg(0)), Run: c.run(), Reason: c.opt("reason"), Identity: s.identity(c.t, c.opt)}
+	req := api.RewindRequest{Instance: ref(c.arg(0)), Run: c.run(), Reason: c.opt("reason"), Identity: s.identity(c.t, c.opt)}
 	if from := c.opt("from"); from != "" {
 		req.Guard = &history.Guard{From: from}
 	}

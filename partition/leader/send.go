@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
-// Send returns when the event is committed, or the update has its reply. Errors: [ErrExists] if the instance has ended
+// Send returns when the event is committed, or the update has its reply. Errors: [api.ErrExists] if the instance has ended
 // and must not be replaced, and those of [Leader.Start], [Leader.Raise] and [Leader.Update].
-func (l *Leader) Send(ctx context.Context, req SendRequest) (a SendAnswer, err error) {
+func (l *Leader) Send(ctx context.Context, req api.SendRequest) (a api.SendAnswer, err error) {
 	start := req.Start
 	start.Queue, start.Trace = cmp.Or(start.Queue, history.QueueOfTags(start.Tags)), start.Trace.Clean()
 	if err := validateStart(&start); err != nil {
@@ -19,8 +20,8 @@ func (l *Leader) Send(ctx context.Context, req SendRequest) (a SendAnswer, err e
 	}
 	digestInput(&start, &l.loop.cfg)
 	for status, action := range start.Reuse {
-		if action == Replace && !status.Ended() {
-			return a, fmt.Errorf("%w: an open run gets the message, so only ended ones can be replaced", ErrInvalid)
+		if action == api.ReuseReplace && !status.Ended() {
+			return a, fmt.Errorf("%w: an open run gets the message, so only ended ones can be replaced", api.ErrInvalid)
 		}
 	}
 	if req.Update {
@@ -48,8 +49,8 @@ type orStart struct {
 func (o *orStart) do(l *loop, q *request, in *loadedInstance, last command) error {
 	l.readers.replies.setRun(q.waiter, "") // the end of the old run is no reply
 	start, before := o.start, in.record
-	if before != nil && start.Reuse[before.Status] != Replace {
-		l.answers.conclude(q, StartAnswer{}, ErrExists)
+	if before != nil && start.Reuse[before.Status] != api.ReuseReplace {
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrExists)
 		return l.instances.noteLate(in, q)
 	}
 	if asked, ok := last.(*startCommand); ok {

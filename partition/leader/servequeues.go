@@ -3,6 +3,8 @@ package leader
 import (
 	"slices"
 	"time"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // serving decides which queues are tried when a node may have room.
@@ -222,7 +224,7 @@ func (wa *waitingAttempts) serveFromDisk(q *activityQueue, r rank, p *grantedPer
 	if err != nil {
 		return false, err
 	}
-	in, err := wa.instances.load(InstanceRef{addr.Hub, addr.ID})
+	in, err := wa.instances.load(api.InstanceRef{Hub: addr.Hub, ID: addr.ID})
 	if err != nil {
 		return false, err
 	}

@@ -5,12 +5,13 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
 // Signal sends an operation to an entity. It returns when the operation is committed. Errors:
-// [ErrFull], and those of all requests. As in Durable Functions, the operation may have no name.
-func (l *Leader) Signal(ctx context.Context, req SignalRequest) error {
+// [api.ErrFull], and those of all requests. As in Durable Functions, the operation may have no name.
+func (l *Leader) Signal(ctx context.Context, req api.SignalRequest) error {
 	if err := validateOperation(req.Entity, req.Identity, cmp.Or(req.Operation, "unnamed"), req.Input); err != nil {
 		return err
 	}
@@ -20,24 +21,24 @@ func (l *Leader) Signal(ctx context.Context, req SignalRequest) error {
 }
 
 // validateOperation checks a signal or a call.
-func validateOperation(entity InstanceRef, id RequestIdentity, operation string, input history.Payload) error {
+func validateOperation(entity api.InstanceRef, id api.RequestIdentity, operation string, input history.Payload) error {
 	if err := validateEntity(entity, id); err != nil {
 		return err
 	}
 	if err := history.ValidateOperationName(operation); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if len(input) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", ErrTooLarge, len(input), history.MaxPayloadBytes)
+		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", api.ErrTooLarge, len(input), history.MaxPayloadBytes)
 	}
 	return nil
 }
 
-type signalCommand SignalRequest
+type signalCommand api.SignalRequest
 
 func (r *signalCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if r.OnlyRepeat { // a repeated request was answered before it came here
-		q.done <- outcome{err: ErrNotFound}
+		q.done <- outcome{err: api.ErrNotFound}
 		return nil
 	}
 	return l.postOperation(q, in, &history.EntityOperationSignaled{
@@ -49,7 +50,7 @@ func (r *signalCommand) do(l *loop, q *request, in *loadedInstance) error {
 // that was accepted is ever dropped to make room.
 func (l *loop) postOperation(q *request, in *loadedInstance, operation history.Body) error {
 	if b := backlogOf(in); b.operations >= int64(l.cfg.Limits.Events) || b.bytes >= int64(l.cfg.Limits.EventBytes) {
-		q.done <- outcome{err: fmt.Errorf("%w: %s", ErrFull, b)}
+		q.done <- outcome{err: fmt.Errorf("%w: %s", api.ErrFull, b)}
 		return nil
 	}
 	if name, _ := in.ref.ID.Entity(); in.record == nil && l.refuseIfBehind(q, "@"+name) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -55,7 +56,7 @@ func TestInstanceIsReadConsistently(t *testing.T) {
 		}
 	}}
 	c := newLoop(Config{Partition: 7, Log: stateLog{newFakeLog(db, 1), state}, Logger: slog.New(slog.DiscardHandler)})
-	in, err := c.readers.status(StatusRequest{Instance: ref("a")})
+	in, err := c.readers.status(api.StatusRequest{Instance: ref("a")})
 	if err != nil || state.apply != nil || !slices.Equal(in.Waiting, []string{`event "go"`}) {
 		t.Errorf("waits for %q, %v", in.Waiting, err)
 	}
@@ -100,12 +101,12 @@ func TestLongStateIsReadConsistently(t *testing.T) {
 	state := &changingState{db, change}
 	l := New(Config{Partition: 7, Log: stateLog{newFakeLog(db, 1), state}})
 	l.loop.readers.begin(t.Context())
-	e, err := l.Entity(t.Context(), EntityStatusRequest{Entity: ref("@cart@a"), State: true})
+	e, err := l.Entity(t.Context(), api.EntityStatusRequest{Entity: ref("@cart@a"), State: true})
 	if err != nil || version != 2 || !bytes.Equal(e.State, stateOf(1)) {
 		t.Errorf("read %d bytes, %v", len(e.State), err)
 	}
 	state.apply = change
-	page, err := l.Entities(t.Context(), EntitiesRequest{Hub: addr.Hub, State: true})
+	page, err := l.Entities(t.Context(), api.EntitiesRequest{Hub: addr.Hub, State: true})
 	if err != nil || version != 3 || len(page.Entities) != 1 || !bytes.Equal(page.Entities[0].State, stateOf(2)) {
 		t.Errorf("listed %d entities, %v", len(page.Entities), err)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -73,9 +74,9 @@ func (s space) refuse(command command, exists bool) error {
 	}
 	switch {
 	case s.now == NoSpace:
-		return fmt.Errorf("%w: nothing runs until there is more", ErrNoSpace)
+		return fmt.Errorf("%w: nothing runs until there is more", api.ErrNoSpace)
 	case s.now == LittleSpace && creates:
-		return fmt.Errorf("%w: nothing new can start until there is more; what exists goes on", ErrNoSpace)
+		return fmt.Errorf("%w: nothing new can start until there is more; what exists goes on", api.ErrNoSpace)
 	}
 	return nil
 }

@@ -6,17 +6,19 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // A leader does not reach the node of an attempt, and refuses its token. If the next leader adopted that attempt, it would
 // wait for a completion that nobody sends again.
 func TestARefusedTokenStaysRefused(t *testing.T) {
 	completes := func(s *story, token history.AttemptToken) error {
-		return s.leader.CompleteByToken(s.t.Context(), CompleteRequest{Token: token})
+		return s.leader.CompleteByToken(s.t.Context(), api.CompleteRequest{Token: token})
 	}
 	beats := func(s *story, token history.AttemptToken) error {
-		return s.leader.HeartbeatByToken(s.t.Context(), HeartbeatRequest{Token: token})
+		return s.leader.HeartbeatByToken(s.t.Context(), api.HeartbeatRequest{Token: token})
 	}
 	for name, c := range map[string]struct {
 		ask                       func(*story, history.AttemptToken) error
@@ -35,12 +37,12 @@ func TestARefusedTokenStaysRefused(t *testing.T) {
 				s.lead()
 				id := s.startWriters("a", 1)[0]
 				if c.writes {
-					s.leader.WriteStreams([]Writes{{Attempt: id, Written: oneItem("s", 1)}}, func([]WriteVerdict, error) {})
+					s.leader.WriteStreams([]contract.Writes{{Attempt: id, Written: oneItem("s", 1)}}, func([]contract.WriteVerdict, error) {})
 					s.take()
 				}
 				survey := make(chan struct{})
 				if c.sameLeader {
-					s.leader.AttemptsLost("n1", []AttemptID{id})
+					s.leader.AttemptsLost("n1", []contract.AttemptID{id})
 				} else {
 					s.crash()
 					if c.early {
@@ -53,16 +55,16 @@ func TestARefusedTokenStaysRefused(t *testing.T) {
 				go func() { answer <- c.ask(s, tokenOf(id)) }()
 				s.take()
 				close(survey)
-				if err := <-answer; !errors.Is(err, ErrStale) {
+				if err := <-answer; !errors.Is(err, api.ErrStale) {
 					t.Fatalf("the token got %v", err)
 				}
 				s.take()
 
 				s.crash()
-				s.nodes.survey = []AttemptID{id}
+				s.nodes.survey = []contract.AttemptID{id}
 				s.lead()
-				s.leader.Complete(ActivityResult{Attempt: id, Pending: true}, func(err error) { s.heard("pending: %v", err) })
-				if told := s.take(); !strings.Contains(told, "pending: "+ErrStale.Error()) || !strings.Contains(told, "dispatch a#0") {
+				s.leader.Complete(contract.ActivityResult{Attempt: id, Pending: true}, func(err error) { s.heard("pending: %v", err) })
+				if told := s.take(); !strings.Contains(told, "pending: "+api.ErrStale.Error()) || !strings.Contains(told, "dispatch a#0") {
 					t.Errorf("the attempt was not replaced:\n%s", told)
 				}
 				if violations := s.check(t); violations != "" {
@@ -79,36 +81,36 @@ func TestARefusedTokenOutlastsAnOlderAttempt(t *testing.T) {
 		s := newStory(t)
 		defer s.close()
 		s.lead()
-		if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref("a"), Name: "with:attempts-2", Execution: "x"}); err != nil {
+		if _, err := s.leader.Start(t.Context(), api.StartRequest{Instance: ref("a"), Name: "with:attempts-2", Execution: "x"}); err != nil {
 			t.Fatal(err)
 		}
 		s.take()
 		older := s.nodes.given[0].Attempt
-		s.leader.AttemptsLost("n1", []AttemptID{older})
+		s.leader.AttemptsLost("n1", []contract.AttemptID{older})
 		s.take()
 		newer := s.nodes.given[1].Attempt
-		leadWith := func(found AttemptID) {
+		leadWith := func(found contract.AttemptID) {
 			s.crash()
-			s.nodes.survey = []AttemptID{found}
+			s.nodes.survey = []contract.AttemptID{found}
 			s.lead()
 			s.take()
 		}
 
 		leadWith(older)
-		if err := s.leader.CompleteByToken(t.Context(), CompleteRequest{Token: tokenOf(newer)}); !errors.Is(err, ErrStale) {
+		if err := s.leader.CompleteByToken(t.Context(), api.CompleteRequest{Token: tokenOf(newer)}); !errors.Is(err, api.ErrStale) {
 			t.Fatalf("the token got %v", err)
 		}
-		s.leader.Complete(ActivityResult{Attempt: older, Failure: &history.Failure{Type: "error"}}, func(error) {})
+		s.leader.Complete(contract.ActivityResult{Attempt: older, Failure: &history.Failure{Type: "error"}}, func(error) {})
 		s.take()
 
 		leadWith(newer)
-		s.leader.Complete(ActivityResult{Attempt: newer, Pending: true}, func(err error) { s.heard("pending: %v", err) })
-		if told := s.take(); !strings.Contains(told, "pending: "+ErrStale.Error()) {
+		s.leader.Complete(contract.ActivityResult{Attempt: newer, Pending: true}, func(err error) { s.heard("pending: %v", err) })
+		if told := s.take(); !strings.Contains(told, "pending: "+api.ErrStale.Error()) {
 			t.Errorf("the attempt was adopted:\n%s", told)
 		}
 	})
 }
 
-func tokenOf(id AttemptID) history.AttemptToken {
+func tokenOf(id contract.AttemptID) history.AttemptToken {
 	return history.AttemptToken{Hub: id.Hub, Instance: id.Instance, Execution: id.Execution, TaskID: id.TaskID, Fence: id.Fence}
 }

@@ -5,17 +5,18 @@ import (
 	"context"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Start starts an orchestration. It returns when the start is committed.
-func (l *Leader) Start(ctx context.Context, req StartRequest) (StartAnswer, error) {
+func (l *Leader) Start(ctx context.Context, req api.StartRequest) (api.StartAnswer, error) {
 	if req.Queue == nil {
 		req.Queue = history.QueueOfTags(req.Tags)
 	}
 	if err := validateStart(&req); err != nil {
-		return StartAnswer{}, err
+		return api.StartAnswer{}, err
 	}
 	req.Trace = req.Trace.Clean()
 	digestInput(&req, &l.loop.cfg)
@@ -23,14 +24,14 @@ func (l *Leader) Start(ctx context.Context, req StartRequest) (StartAnswer, erro
 }
 
 type startCommand struct {
-	StartRequest
+	api.StartRequest
 	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
 }
 
 // do starts the instance, or answers with the existing one as the reuse policy says.
 func (r *startCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record != nil && in.record.IsExecution(r.Execution) { // this request has started it
-		l.answers.conclude(q, StartAnswer{r.Execution, true}, nil)
+		l.answers.conclude(q, api.StartAnswer{Execution: r.Execution, Started: true}, nil)
 		return nil
 	}
 	use, err := l.instances.findUse(in, r.RandomID, nil)
@@ -41,23 +42,23 @@ func (r *startCommand) do(l *loop, q *request, in *loadedInstance) error {
 		if refusal, err := r.refusal(l, q, in, use.run); err != nil {
 			return err
 		} else if refusal != nil {
-			l.answers.conclude(q, StartAnswer{}, refusal)
+			l.answers.conclude(q, api.StartAnswer{}, refusal)
 			return nil
 		}
 	}
 	if in.record != nil {
 		switch r.Reuse[in.record.ShownStatus()] {
-		case KeepExisting:
-			l.answers.conclude(q, StartAnswer{in.record.StartedAs(), false}, nil)
+		case api.ReuseKeep:
+			l.answers.conclude(q, api.StartAnswer{Execution: in.record.StartedAs(), Started: false}, nil)
 			return nil
-		case Replace:
+		case api.ReuseReplace:
 		default:
-			l.answers.conclude(q, StartAnswer{in.record.StartedAs(), false}, ErrExists)
+			l.answers.conclude(q, api.StartAnswer{Execution: in.record.StartedAs(), Started: false}, api.ErrExists)
 			return nil
 		}
 	}
 	if in.record == nil && r.Replaces != "" { // a restart of an instance that was purged meanwhile, or that its schedule refuses
-		l.answer(q, StartAnswer{}, ErrNotFound) // not remembered: the schedule may allow a later copy of the request
+		l.answer(q, api.StartAnswer{}, api.ErrNotFound) // not remembered: the schedule may allow a later copy of the request
 		return nil
 	}
 	if refusal, err := l.instances.refuseReplacement(in); err != nil {

@@ -6,18 +6,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
-func (s *story) startRequest(t *testing.T, id, name string, opt func(string) string) StartRequest {
-	req := StartRequest{Instance: ref(id), Name: name, Execution: history.ExecutionID(opt("execution")), Identity: s.identity(t, opt)}
+func (s *story) startRequest(t *testing.T, id, name string, opt func(string) string) api.StartRequest {
+	req := api.StartRequest{Instance: ref(id), Name: name, Execution: history.ExecutionID(opt("execution")), Identity: s.identity(t, opt)}
 	if req.Execution == "" {
 		req.Execution = history.ExecutionID("x-" + id)
 	}
 	if in := opt("input"); in != "" {
 		req.Input = history.Payload(in)
 	}
-	req.Trace, req.Version, req.Replaces = traceOf(opt), opt("version"), Run(opt("replaces"))
+	req.Trace, req.Version, req.Replaces = traceOf(opt), opt("version"), api.Run(opt("replaces"))
 	req.Queue = queueOf(opt("queue"))
 	if n := number0(opt("size")); n > 0 {
 		req.Input = make(history.Payload, n)
@@ -30,14 +31,14 @@ func (s *story) startRequest(t *testing.T, id, name string, opt func(string) str
 	}
 	switch opt("reuse") {
 	case "ended":
-		req.Reuse = DefaultReuse()
+		req.Reuse = api.DefaultReuse()
 	case "replace":
-		req.Reuse = ReusePolicy{}
+		req.Reuse = api.ReusePolicy{}
 		for st := history.Running; st <= history.Suspended; st++ {
-			req.Reuse[st] = Replace
+			req.Reuse[st] = api.ReuseReplace
 		}
 	case "keep":
-		req.Reuse = ReusePolicy{history.Running: KeepExisting, history.Pending: KeepExisting, history.Completed: KeepExisting}
+		req.Reuse = api.ReusePolicy{history.Running: api.ReuseKeep, history.Pending: api.ReuseKeep, history.Completed: api.ReuseKeep}
 	}
 	return req
 }
@@ -46,7 +47,7 @@ func (s *story) start(t *testing.T, id, name string, opt func(string) string) {
 	req := s.startRequest(t, id, name, opt)
 	go func() {
 		a, err := s.leader.Start(context.Background(), req)
-		var expired *ExpiredError
+		var expired *api.ExpiredError
 		if errors.As(err, &expired) {
 			s.heard("started %s: %v; the clock is %s", id, err, expired.Clock.Sub(s.begin))
 			return

@@ -6,17 +6,18 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Status reads an instance. The answer is linearizable.
-func (l *Leader) Status(ctx context.Context, req StatusRequest) (Instance, error) {
+func (l *Leader) Status(ctx context.Context, req api.StatusRequest) (api.Instance, error) {
 	if err := l.loop.readers.confirm(ctx); err != nil {
-		return Instance{}, err
+		return api.Instance{}, err
 	}
 	in, err := l.loop.readers.statusWithin(ctx, req)
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, api.ErrNotFound) {
 		return in, l.loop.readers.whyMissing(req.Instance)
 	}
 	if err == nil && !in.Status.Ended() && l.loop.readers.disksFull() {
@@ -32,8 +33,8 @@ func (l *Leader) Status(ctx context.Context, req StatusRequest) (Instance, error
 }
 
 // status reads an instance from the applied state.
-func (rd *readers) status(req StatusRequest) (Instance, error) {
-	return rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
+func (rd *readers) status(req api.StatusRequest) (api.Instance, error) {
+	return rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *api.Instance) error {
 		if err := req.Run.Check(rec.StartedAs()); err != nil {
 			return err
 		}
@@ -42,12 +43,12 @@ func (rd *readers) status(req StatusRequest) (Instance, error) {
 }
 
 // addDetails adds to the description of an instance what its record does not tell.
-type addDetails func(partition.Reader, partition.Address, *partition.Record, *Instance) error
+type addDetails func(partition.Reader, partition.Address, *partition.Record, *api.Instance) error
 
 // readInstance reads an instance from the applied state; add fills in details. The rows of an instance that has
 // ended change only with its record. So if that is the same before and after, they fit together. Any other read
 // takes a snapshot, which costs more: attempts change rows without the record.
-func (rd *readers) readInstance(ref InstanceRef, add addDetails) (in Instance, err error) {
+func (rd *readers) readInstance(ref api.InstanceRef, add addDetails) (in api.Instance, err error) {
 	addr := partition.NewAddress(rd.cfg.Partition, ref.Hub, ref.ID)
 	unchanged := false
 	err = rd.state.read(func(s partition.Reader) error {
@@ -56,7 +57,7 @@ func (rd *readers) readInstance(ref InstanceRef, add addDetails) (in Instance, e
 			return err
 		}
 		if unchanged = before == nil; unchanged {
-			return ErrNotFound
+			return api.ErrNotFound
 		}
 		rec, err := partition.DecodeRecord(before)
 		if err != nil || !rec.Status.Ended() {
@@ -68,7 +69,7 @@ func (rd *readers) readInstance(ref InstanceRef, add addDetails) (in Instance, e
 		unchanged = bytes.Equal(before, after)
 		return errors.Join(readErr, err)
 	})
-	if unchanged || errors.Is(err, ErrNotLeading) {
+	if unchanged || errors.Is(err, api.ErrNotLeading) {
 		return in, err
 	}
 	err = rd.state.readSnapshot(func(s partition.Reader) error {
@@ -82,17 +83,17 @@ func (rd *readers) readInstance(ref InstanceRef, add addDetails) (in Instance, e
 }
 
 // instanceOf describes the instance with the given record, which may be nil.
-func (rd *readers) instanceOf(s partition.Reader, addr partition.Address, ref InstanceRef, rec *partition.Record, add addDetails) (Instance, error) {
+func (rd *readers) instanceOf(s partition.Reader, addr partition.Address, ref api.InstanceRef, rec *partition.Record, add addDetails) (api.Instance, error) {
 	if rec == nil || rec.Entity != nil {
-		return Instance{}, ErrNotFound
+		return api.Instance{}, api.ErrNotFound
 	}
 	in, err := rd.withDetails(s, addr, ref, rec, add)
 	if err != nil {
-		return Instance{}, err
+		return api.Instance{}, err
 	}
 	if rec.Status != history.Completed {
 		if in.HasDroppedEvents, err = partition.HasFailedSignals(s, addr); err != nil {
-			return Instance{}, err
+			return api.Instance{}, err
 		}
 	}
 	for _, e := range rec.Earlier {
@@ -102,7 +103,7 @@ func (rd *readers) instanceOf(s partition.Reader, addr partition.Address, ref In
 }
 
 // withDetails describes an instance that has a record.
-func (rd *readers) withDetails(s partition.Reader, addr partition.Address, ref InstanceRef, rec *partition.Record, add addDetails) (*Instance, error) {
+func (rd *readers) withDetails(s partition.Reader, addr partition.Address, ref api.InstanceRef, rec *partition.Record, add addDetails) (*api.Instance, error) {
 	in := describe(ref, rec)
 	if err := rd.addCauses(s, addr, rec, &in); err != nil {
 		return nil, err
@@ -114,8 +115,8 @@ func (rd *readers) withDetails(s partition.Reader, addr partition.Address, ref I
 }
 
 // describe returns what the record alone tells.
-func describe(ref InstanceRef, rec *partition.Record) Instance {
-	return Instance{
+func describe(ref api.InstanceRef, rec *partition.Record) api.Instance {
+	return api.Instance{
 		Ref: ref, Execution: rec.Execution, Name: rec.Name, Version: rec.Version, Status: rec.ShownStatus(),
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
@@ -127,7 +128,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 }
 
 // addPayloads adds the failure, and if wanted is set, the custom status, input and output.
-func addPayloads(s partition.Reader, addr partition.Address, rec *partition.Record, wanted bool, in *Instance) error {
+func addPayloads(s partition.Reader, addr partition.Address, rec *partition.Record, wanted bool, in *api.Instance) error {
 	var first []history.Event
 	if wanted {
 		var err error
@@ -162,7 +163,7 @@ func firstEvents(s partition.Reader, addr partition.Address, rec *partition.Reco
 	return events, err
 }
 
-func addCustomStatus(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) (err error) {
+func addCustomStatus(s partition.Reader, addr partition.Address, rec *partition.Record, in *api.Instance) (err error) {
 	if rec.CustomStatus != 0 {
 		in.CustomStatus, err = partition.ReadCustomStatus(s, addr)
 	}
@@ -171,7 +172,7 @@ func addCustomStatus(s partition.Reader, addr partition.Address, rec *partition.
 
 // addOutcome adds the failure of an instance that has ended, and its output if that is wanted.
 // first holds the events of its first episode if they were read; otherwise it is nil.
-func addOutcome(s partition.Reader, addr partition.Address, rec *partition.Record, wanted bool, first []history.Event, in *Instance) error {
+func addOutcome(s partition.Reader, addr partition.Address, rec *partition.Record, wanted bool, first []history.Event, in *api.Instance) error {
 	if !rec.Status.Ended() || !wanted && rec.Status == history.Completed {
 		return nil
 	}
@@ -188,7 +189,7 @@ func addOutcome(s partition.Reader, addr partition.Address, rec *partition.Recor
 
 // setOutcome adds the failure, and the output if that is wanted, from the events of the last
 // episode.
-func setOutcome(in *Instance, last []history.Event, output bool) {
+func setOutcome(in *api.Instance, last []history.Event, output bool) {
 	if len(last) == 0 {
 		return
 	}

@@ -5,18 +5,19 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // watch tells of the instance, from what was seen of it last on, until it has ended, or
 // so many times.
-func (s *story) watch(id string, run Run, answers int) {
+func (s *story) watch(id string, run api.Run, answers int) {
 	s.mu.Lock()
 	seen := s.seen[id]
 	s.mu.Unlock()
 	go func() {
 		for i := 0; answers == 0 || i < answers; i++ {
-			a, err := s.leader.Watch(context.Background(), WatchRequest{Instance: ref(id), Run: run, Seen: seen})
+			a, err := s.leader.Watch(context.Background(), api.WatchRequest{Instance: ref(id), Run: run, Seen: seen})
 			if err != nil {
 				s.heard("watch of %s: %v", id, err)
 				return
@@ -47,8 +48,8 @@ func (s *story) watch(id string, run Run, answers int) {
 	}()
 }
 
-func (s *story) status(id string, run Run, payloads bool) string {
-	in, err := s.leader.Status(context.Background(), StatusRequest{Instance: ref(id), Run: run, Payloads: payloads})
+func (s *story) status(id string, run api.Run, payloads bool) string {
+	in, err := s.leader.Status(context.Background(), api.StatusRequest{Instance: ref(id), Run: run, Payloads: payloads})
 	if err != nil {
 		return err.Error() + "\n"
 	}

@@ -17,7 +17,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -126,10 +128,10 @@ type story struct {
 	// oversized are instances whose turns were too large for the log. The next leader needs
 	// them.
 	oversized []*OversizedError
-	seen      map[string]Seen
+	seen      map[string]api.Seen
 
 	mu      sync.Mutex
-	pages   map[string]StreamPage // the last one of each reader
+	pages   map[string]api.StreamPage // the last one of each reader
 	trace   []string
 	ran     []string // episodes, which run concurrently to the loop
 	answers []string // to callers, which run concurrently
@@ -143,7 +145,7 @@ func newStory(t *testing.T) *story {
 	s := &story{
 		t: t, db: openState(t), begin: time.Now(), limits: Limits{Episodes: 1, InFlight: storyInFlight},
 		executor: newFakeExecutor(), entities: newFakeEntities(), nodes: newFakeDispatcher(), transport: &fakeTransport{},
-		far: map[history.Slot]bool{}, seen: map[string]Seen{}, pages: map[string]StreamPage{},
+		far: map[history.Slot]bool{}, seen: map[string]api.Seen{}, pages: map[string]api.StreamPage{},
 	}
 	first := "v1"
 	s.program.Store(&first)
@@ -273,15 +275,15 @@ func (s *story) restore(t *testing.T) {
 	s.epoch += 100
 }
 
-func ref(id string) InstanceRef {
+func ref(id string) api.InstanceRef {
 	if hub, id, other := strings.Cut(id, "/"); other {
-		return InstanceRef{history.TaskHub(hub), history.InstanceID(id)}
+		return api.InstanceRef{Hub: history.TaskHub(hub), ID: history.InstanceID(id)}
 	}
-	return InstanceRef{history.DefaultTaskHub, history.InstanceID(id)}
+	return api.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}
 }
 
 // newestAttempt returns the newest attempt of "ID#TASK", or the one with a fence.
-func (s *story) newestAttempt(name, fence string) AttemptID {
+func (s *story) newestAttempt(name, fence string) contract.AttemptID {
 	s.nodes.mu.Lock()
 	defer s.nodes.mu.Unlock()
 	for i := len(s.nodes.given) - 1; i >= 0; i-- {
@@ -294,7 +296,7 @@ func (s *story) newestAttempt(name, fence string) AttemptID {
 		}
 	}
 	s.t.Fatalf("no attempt %s %s was given out", name, fence)
-	return AttemptID{}
+	return contract.AttemptID{}
 }
 
 func duration(t *testing.T, text string) time.Duration {
@@ -380,9 +382,9 @@ func (s *story) run(t *testing.T, d *datadriven.TestData) string {
 	case "retry", "resolve":
 		s.repair(c)
 	case "refused":
-		s.leader.AttemptsRefused([]AttemptID{s.newestAttempt(c.arg(0), c.opt("fence"))})
+		s.leader.AttemptsRefused([]contract.AttemptID{s.newestAttempt(c.arg(0), c.opt("fence"))})
 	case "lost":
-		s.leader.AttemptsLost("n", []AttemptID{s.newestAttempt(c.arg(0), c.opt("fence"))})
+		s.leader.AttemptsLost("n", []contract.AttemptID{s.newestAttempt(c.arg(0), c.opt("fence"))})
 	case "wait":
 		s.wait(c)
 	case "watch":
@@ -402,7 +404,7 @@ func (s *story) run(t *testing.T, d *datadriven.TestData) string {
 	case "commit":
 		s.log.commit(number(c.arg(0)))
 	case "unconfirmed":
-		s.log.confirms = ErrNotLeading
+		s.log.confirms = api.ErrNotLeading
 	case "confirmed":
 		s.log.confirms = nil
 	case "bind", "unbind", "match", "lack", "break", "mend", "fail", "block", "unblock":

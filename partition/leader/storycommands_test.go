@@ -13,7 +13,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -45,7 +47,7 @@ func (c storyCommand) opt(name string) string {
 func (c storyCommand) number(name string) int { return number0(c.opt(name)) }
 
 // run is the run that a request is for; empty: any.
-func (c storyCommand) run() Run { return Run(c.opt("run")) }
+func (c storyCommand) run() api.Run { return api.Run(c.opt("run")) }
 
 func number0(arg string) int {
 	if arg == "" {
@@ -82,7 +84,7 @@ func (s *story) takeOver(c storyCommand) {
 	if name := c.opt("survey"); name == "given" {
 		s.nodes.surveyGiven()
 	} else if name != "" {
-		s.nodes.survey = []AttemptID{s.newestAttempt(name, c.opt("fence"))}
+		s.nodes.survey = []contract.AttemptID{s.newestAttempt(name, c.opt("fence"))}
 	}
 	s.lead()
 	if !c.HasArg("slow-survey") {
@@ -92,7 +94,7 @@ func (s *story) takeOver(c storyCommand) {
 }
 
 func (s *story) terminate(c storyCommand) {
-	req := TerminateRequest{Instance: ref(c.arg(0)), Run: c.run(), Reason: history.Payload(c.opt("reason")), Recurse: c.HasArg("recurse"), Strict: c.HasArg("strict"), Identity: s.identity(c.t, c.opt)}
+	req := api.TerminateRequest{Instance: ref(c.arg(0)), Run: c.run(), Reason: history.Payload(c.opt("reason")), Recurse: c.HasArg("recurse"), Strict: c.HasArg("strict"), Identity: s.identity(c.t, c.opt)}
 	go func() {
 		_, err := s.leader.Terminate(context.Background(), req)
 		s.heard("terminated %s: %v", req.Instance.ID, err)
@@ -100,18 +102,18 @@ func (s *story) terminate(c storyCommand) {
 }
 
 func (s *story) cancel(c storyCommand) {
-	req := CancelRequest{Instance: ref(c.arg(0)), Run: c.run(), Reason: c.opt("reason"), Identity: s.identity(c.t, c.opt)}
+	req := api.CancelRequest{Instance: ref(c.arg(0)), Run: c.run(), Reason: c.opt("reason"), Identity: s.identity(c.t, c.opt)}
 	go func() { s.heard("cancel of %s: %v", req.Instance.ID, s.leader.Cancel(context.Background(), req)) }()
 }
 
 func (s *story) raise(c storyCommand) {
-	req := RaiseRequest{Instance: ref(c.arg(0)), Run: c.run(), Name: c.arg(1), Data: history.Payload(c.opt("data")), Identity: s.identity(c.t, c.opt)}
+	req := api.RaiseRequest{Instance: ref(c.arg(0)), Run: c.run(), Name: c.arg(1), Data: history.Payload(c.opt("data")), Identity: s.identity(c.t, c.opt)}
 	req.Trace, req.RefuseEnded = traceOf(c.opt), c.HasArg("strict")
 	go func() { s.heard("raised for %s: %v", req.Instance.ID, s.leader.Raise(context.Background(), req)) }()
 }
 
 func (s *story) update(c storyCommand) {
-	req := UpdateRequest{Instance: ref(c.arg(0)), Run: c.run(), Name: c.arg(1), Input: history.Payload(c.opt("data")), Identity: s.identity(c.t, c.opt)}
+	req := api.UpdateRequest{Instance: ref(c.arg(0)), Run: c.run(), Name: c.arg(1), Input: history.Payload(c.opt("data")), Identity: s.identity(c.t, c.opt)}
 	if n := c.number("size"); n > 0 {
 		req.Input = make(history.Payload, n)
 	}
@@ -127,7 +129,7 @@ func (s *story) update(c storyCommand) {
 }
 
 func (s *story) query(c storyCommand) {
-	req := QueryRequest{Instance: ref(c.arg(0)), Run: c.run(), Name: c.arg(1)}
+	req := api.QueryRequest{Instance: ref(c.arg(0)), Run: c.run(), Name: c.arg(1)}
 	ctx := c.context()
 	go func() {
 		a, err := s.leader.Query(ctx, req)
@@ -139,7 +141,7 @@ func (s *story) query(c storyCommand) {
 }
 
 func (s *story) complete(c storyCommand) {
-	r := ActivityResult{Attempt: s.newestAttempt(c.arg(0), c.opt("fence")), Node: "n1", Result: history.Payload(c.opt("result"))}
+	r := contract.ActivityResult{Attempt: s.newestAttempt(c.arg(0), c.opt("fence")), Node: "n1", Result: history.Payload(c.opt("result"))}
 	if f := c.opt("failure"); f != "" {
 		r.Result = nil
 		r.Failure = &history.Failure{Type: cmp.Or(c.opt("type"), "error"), Message: f, Code: c.opt("code"), NonRetriable: c.HasArg("final")}
@@ -151,7 +153,7 @@ func (s *story) complete(c storyCommand) {
 }
 
 func (s *story) wait(c storyCommand) {
-	req := WaitRequest{Instance: ref(c.arg(0)), Run: c.run(), Ended: !c.HasArg("started"), Payloads: true}
+	req := api.WaitRequest{Instance: ref(c.arg(0)), Run: c.run(), Ended: !c.HasArg("started"), Payloads: true}
 	ctx := c.context()
 	go func() {
 		in, err := s.leader.Wait(ctx, req)
@@ -160,7 +162,7 @@ func (s *story) wait(c storyCommand) {
 }
 
 func (s *story) history(c storyCommand) string {
-	page, err := s.leader.History(c.t.Context(), HistoryRequest{Instance: ref(c.arg(0)), Run: c.run(), Execution: history.ExecutionID(c.opt("execution")), Earlier: true})
+	page, err := s.leader.History(c.t.Context(), api.HistoryRequest{Instance: ref(c.arg(0)), Run: c.run(), Execution: history.ExecutionID(c.opt("execution")), Earlier: true})
 	if err != nil {
 		return err.Error() + "\n"
 	}
@@ -311,8 +313,8 @@ func (s *story) farMessage(t *testing.T, line string) *partition.OutboxMessage {
 	return m
 }
 
-func (s *story) identity(t *testing.T, opt func(string) string) RequestIdentity {
-	id := RequestIdentity{ID: cmp.Or(opt("receipt"), opt("request")), Receipt: opt("receipt") != ""}
+func (s *story) identity(t *testing.T, opt func(string) string) api.RequestIdentity {
+	id := api.RequestIdentity{ID: cmp.Or(opt("receipt"), opt("request")), Receipt: opt("receipt") != ""}
 	if id.ID != "" {
 		id.Sent = s.begin
 		if age := opt("age"); age != "" {

@@ -3,7 +3,7 @@ package leader
 // strainedPart is the part of a queue that must be full for a leader to be strained: an eighth.
 const strainedPart = 8
 
-// Strained reports whether the leader is on its way to [ErrOverloaded]. Then callers should spare it
+// Strained reports whether the leader is on its way to [api.ErrOverloaded]. Then callers should spare it
 // all work that is not needed.
 func (l *Leader) Strained() bool {
 	// Instances also wait while the disk is full or the cluster is paused or frozen. Then no episode runs, and less work does not help.

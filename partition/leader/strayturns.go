@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -22,7 +23,7 @@ func (ep *episodes) dropJob(in *loadedInstance) {
 	in.messages, in.job = append(j.messages, in.messages...), nil
 	if j.queries == nil {
 		if ep.dropped == nil {
-			ep.dropped = make(map[InstanceRef][]*job)
+			ep.dropped = make(map[api.InstanceRef][]*job)
 		}
 		ep.dropped[in.ref] = append(ep.dropped[in.ref], j)
 	}
@@ -50,9 +51,9 @@ func (ep *episodes) noteLost(j *job) {
 		return
 	}
 	if ep.lost == nil {
-		ep.lost = make(map[InstanceRef]time.Duration)
+		ep.lost = make(map[api.InstanceRef]time.Duration)
 	}
-	maps.DeleteFunc(ep.lost, func(_ InstanceRef, at time.Duration) bool { return ep.uptime-at >= history.QueueGrace })
+	maps.DeleteFunc(ep.lost, func(_ api.InstanceRef, at time.Duration) bool { return ep.uptime-at >= history.QueueGrace })
 	ep.lost[j.instance.ref] = ep.uptime
 }
 

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -19,7 +21,7 @@ type localTurns struct {
 	nextBegan atomic.Bool
 }
 
-func (x *localTurns) Episode(ctx context.Context, req EpisodeRequest) (ep history.Episode, _ error) {
+func (x *localTurns) Episode(ctx context.Context, req contract.EpisodeRequest) (ep history.Episode, _ error) {
 	if req.Key.Instance != "old" {
 		x.nextBegan.Store(true)
 		return ep, nil
@@ -71,15 +73,15 @@ func TestNextRunWaitsForStrayTurns(t *testing.T) {
 			x := &localTurns{ends: make(chan chan *history.ExecutionCompleted, 1)}
 			cfg := Config{
 				Executor:   x,
-				TurnRunsOn: func(InstanceRef) func() { turns.Add(1); return func() { turns.Add(-1) } },
-				TraceFunctions: func(ids []AttemptID, done func([]FunctionTrace)) {
+				TurnRunsOn: func(api.InstanceRef) func() { turns.Add(1); return func() { turns.Add(-1) } },
+				TraceFunctions: func(ids []contract.AttemptID, done func([]FunctionTrace)) {
 					done(slices.Repeat([]FunctionTrace{{Runs: turns.Load() > 0}}, len(ids)))
 				},
 			}
 			withQueueRig(t, cfg, func(b *queueRig) {
 				ctx, old := b.t.Context(), ref("old")
-				for _, in := range []InstanceRef{old, ref("next")} {
-					_, err := b.leader.Start(ctx, StartRequest{Instance: in, Name: "o", Execution: "ff", Queue: &history.QueueEntry{Queue: "q", Limits: &history.QueueLimits{PerKey: 1}}})
+				for _, in := range []api.InstanceRef{old, ref("next")} {
+					_, err := b.leader.Start(ctx, api.StartRequest{Instance: in, Name: "o", Execution: "ff", Queue: &history.QueueEntry{Queue: "q", Limits: &history.QueueLimits{PerKey: 1}}})
 					b.must(err)
 				}
 				var running []chan *history.ExecutionCompleted
@@ -98,9 +100,9 @@ func TestNextRunWaitsForStrayTurns(t *testing.T) {
 					case "grace":
 						b.pass(history.QueueGrace)
 					case "suspend":
-						b.must(b.leader.Suspend(ctx, SuspendRequest{Instance: old}))
+						b.must(b.leader.Suspend(ctx, api.SuspendRequest{Instance: old}))
 					case "resume":
-						b.must(b.leader.Resume(ctx, ResumeRequest{Instance: old}))
+						b.must(b.leader.Resume(ctx, api.ResumeRequest{Instance: old}))
 					case "terminate":
 						b.terminate(old)
 					case "return", "fail":
@@ -136,7 +138,7 @@ func TestChildOfAQueuedRunMayRunForAnEarlierLeader(t *testing.T) {
 func TestReleaseFromBeforeTheLeadershipTakesTheFullGrace(t *testing.T) {
 	for age, watched := range map[time.Duration]int{time.Second: 1, 3 * time.Second: 0} {
 		ts := newStepper(t).loop.episodes.timers
-		ts.uptime, ts.cfg.TraceFunctions = 2*time.Second, func([]AttemptID, func([]FunctionTrace)) {}
+		ts.uptime, ts.cfg.TraceFunctions = 2*time.Second, func([]contract.AttemptID, func([]FunctionTrace)) {}
 		timer := partition.Timer{Due: ts.now.Add(history.QueueGrace), Kind: partition.QueueTimer, Step: &history.AwaitedStep{Child: "old"}}
 		if ts.addQueueGraces([]partition.Timer{timer}, ts.now.Add(-age)); len(ts.graces.line) != watched {
 			t.Errorf("%v after the end of the run, %d graces are watched, want %d", age, len(ts.graces.line), watched)

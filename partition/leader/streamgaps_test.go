@@ -7,7 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -29,22 +31,24 @@ func TestAnAttemptWhoseItemsAreGoneRunsAgain(t *testing.T) {
 				defer s.close()
 				s.lead()
 				id := s.startWriters("a", 1)[0]
-				hear := func(verdicts []WriteVerdict, err error) { s.heard("unwanted=%t %v", verdicts[0] == WriteUnwanted, err) }
-				s.leader.WriteStreams([]Writes{{Attempt: id, Written: oneItem("s", 1)}}, hear)
+				hear := func(verdicts []contract.WriteVerdict, err error) {
+					s.heard("unwanted=%t %v", verdicts[0] == contract.WriteUnwanted, err)
+				}
+				s.leader.WriteStreams([]contract.Writes{{Attempt: id, Written: oneItem("s", 1)}}, hear)
 				s.take()
 
 				want := "unwanted=true"
 				written := history.Written{Streams: []history.StreamWrite{{Stream: "s", First: 2, Items: c.items}}}
 				if c.returns {
 					want = "recorded\n"
-					s.leader.Complete(ActivityResult{Attempt: id, Written: written, Pending: c.pending}, func(err error) { s.heard("recorded %v", err) })
+					s.leader.Complete(contract.ActivityResult{Attempt: id, Written: written, Pending: c.pending}, func(err error) { s.heard("recorded %v", err) })
 				} else {
-					s.leader.WriteStreams([]Writes{{Attempt: id, Written: written}}, hear)
+					s.leader.WriteStreams([]contract.Writes{{Attempt: id, Written: written}}, hear)
 				}
 				if told := s.take(); !strings.Contains(told, want) || !strings.Contains(told, "dispatch a#0 fence=1.2 step number=1") {
 					t.Errorf("got %s", told)
 				}
-				page, err := s.leader.ReadStream(t.Context(), StreamRequest{Instance: ref("a"), Stream: "s"})
+				page, err := s.leader.ReadStream(t.Context(), api.StreamRequest{Instance: ref("a"), Stream: "s"})
 				if err != nil || len(page.Items) > 0 || page.Ended {
 					t.Errorf("a reader gets%s; %v", describePage(page), err)
 				}
@@ -66,14 +70,14 @@ func TestAnOpenWriterCanWaitForItsToken(t *testing.T) {
 		for i := range history.MaxStreams {
 			written.Streams = append(written.Streams, oneItem(fmt.Sprint("s", i), 1).Streams...)
 		}
-		var all []Writes
+		var all []contract.Writes
 		for _, id := range s.startWriters("a", partition.MaxOpenWriters/history.MaxStreams) {
-			all = append(all, Writes{Attempt: id, Written: written})
+			all = append(all, contract.Writes{Attempt: id, Written: written})
 		}
-		s.leader.WriteStreams(all, func([]WriteVerdict, error) {})
+		s.leader.WriteStreams(all, func([]contract.WriteVerdict, error) {})
 		s.take()
 		recorded := errors.New("no answer")
-		s.leader.Complete(ActivityResult{Attempt: all[0].Attempt, Written: written, Pending: true}, func(err error) { recorded = err })
+		s.leader.Complete(contract.ActivityResult{Attempt: all[0].Attempt, Written: written, Pending: true}, func(err error) { recorded = err })
 		if s.take(); recorded != nil {
 			t.Error(recorded)
 		}

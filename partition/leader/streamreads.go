@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -13,19 +14,19 @@ import (
 // ReadStream returns the committed items behind a cursor. A stream that nothing has written to is empty. The entry
 // that changes the stream wakes a call that waits. Between two calls, the leader keeps nothing for a reader.
 //
-// Errors: [ErrNotFound], [ErrReplaced], [ErrCursor], [ErrInvalid], and [ErrOverloaded] if too many calls wait.
-func (l *Leader) ReadStream(ctx context.Context, req StreamRequest) (StreamPage, error) {
-	if err := validateTarget(req.Instance, RequestIdentity{}); err != nil {
-		return StreamPage{}, err
+// Errors: [api.ErrNotFound], [api.ErrReplaced], [api.ErrCursor], [api.ErrInvalid], and [api.ErrOverloaded] if too many calls wait.
+func (l *Leader) ReadStream(ctx context.Context, req api.StreamRequest) (api.StreamPage, error) {
+	if err := validateTarget(req.Instance, api.RequestIdentity{}); err != nil {
+		return api.StreamPage{}, err
 	}
 	if err := history.ValidateStreamName(req.Stream); err != nil {
-		return StreamPage{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return api.StreamPage{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	rd := &l.loop.readers
 	// What this leadership has shown is in the applied state here, so it needs no read check.
 	if req.Epoch != rd.epoch {
 		if err := rd.confirm(ctx); err != nil {
-			return StreamPage{}, err
+			return api.StreamPage{}, err
 		}
 	}
 	addr := partition.NewAddress(rd.cfg.Partition, req.Instance.Hub, req.Instance.ID)
@@ -34,7 +35,7 @@ func (l *Leader) ReadStream(ctx context.Context, req StreamRequest) (StreamPage,
 	}
 	w, err := rd.streams.add(addr.Owner())
 	if err != nil {
-		return StreamPage{}, err
+		return api.StreamPage{}, err
 	}
 	defer rd.streams.remove(w)
 	for {
@@ -50,28 +51,28 @@ func (l *Leader) ReadStream(ctx context.Context, req StreamRequest) (StreamPage,
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return StreamPage{}, ctx.Err()
+			return api.StreamPage{}, ctx.Err()
 		case <-rd.ended:
-			return StreamPage{}, ErrNotLeading
+			return api.StreamPage{}, api.ErrNotLeading
 		}
 	}
 }
 
 // readPage reads a page from the applied state, or from the tail of the stream if the reader follows it.
-func (rd *readers) readPage(addr partition.Address, req StreamRequest) (page StreamPage, err error) {
+func (rd *readers) readPage(addr partition.Address, req api.StreamRequest) (page api.StreamPage, err error) {
 	if req.Wait && !req.FinalOnly && req.Epoch == rd.epoch && req.Run != "" {
 		if p, ok := rd.tails.get(addr.Owner(), req.Stream).Read(req.After); ok {
-			return StreamPage{Items: p.Items, Next: p.Next, More: p.More, Epoch: rd.epoch, Run: req.Run}, nil
+			return api.StreamPage{Items: p.Items, Next: p.Next, More: p.More, Epoch: rd.epoch, Run: req.Run}, nil
 		}
 	}
 	err = rd.readRun(addr, "", func(s partition.Reader, rec *partition.Record) error {
 		p, err := partition.ReadStream(s, addr, req.Stream, req.After, req.FinalOnly)
 		// The run of a child changes when its parent is rewound. So for a child, a cursor that fits is proof enough.
-		if rec.Parent == nil || req.After == "" || errors.Is(err, ErrCursor) {
+		if rec.Parent == nil || req.After == "" || errors.Is(err, api.ErrCursor) {
 			err = cmp.Or(req.Run.Check(rec.StartedAs()), err)
 		}
 		if err == nil {
-			page = StreamPage{Items: p.Items, Next: p.Next, More: p.More, Ended: rec.Status.Ended() && !p.More, Epoch: rd.epoch, Run: Run(rec.StartedAs())}
+			page = api.StreamPage{Items: p.Items, Next: p.Next, More: p.More, Ended: rec.Status.Ended() && !p.More, Epoch: rd.epoch, Run: api.Run(rec.StartedAs())}
 		}
 		return err
 	})
@@ -79,14 +80,14 @@ func (rd *readers) readPage(addr partition.Address, req StreamRequest) (page Str
 }
 
 // readRun calls fn with a snapshot of the applied state, and the record of a run in it.
-func (rd *readers) readRun(addr partition.Address, run Run, fn func(partition.Reader, *partition.Record) error) error {
+func (rd *readers) readRun(addr partition.Address, run api.Run, fn func(partition.Reader, *partition.Record) error) error {
 	return rd.state.readSnapshot(func(s partition.Reader) error {
 		rec, err := partition.ReadRecord(s, addr)
 		if err != nil {
 			return err
 		}
 		if rec == nil {
-			return ErrNotFound
+			return api.ErrNotFound
 		}
 		if err := run.Check(rec.StartedAs()); err != nil {
 			return err
@@ -114,10 +115,10 @@ func (rd *readers) streamsApplied(v *view, e *entry, stats *Stats) error {
 	return nil
 }
 
-// Streams returns the streams of an instance, by name. The answer is linearizable. Errors: [ErrNotFound], [ErrReplaced],
-// [ErrInvalid].
-func (l *Leader) Streams(ctx context.Context, req StreamsRequest) (all []history.StreamInfo, err error) {
-	if err := validateTarget(req.Instance, RequestIdentity{}); err != nil {
+// Streams returns the streams of an instance, by name. The answer is linearizable. Errors: [api.ErrNotFound], [api.ErrReplaced],
+// [api.ErrInvalid].
+func (l *Leader) Streams(ctx context.Context, req api.StreamsRequest) (all []history.StreamInfo, err error) {
+	if err := validateTarget(req.Instance, api.RequestIdentity{}); err != nil {
 		return nil, err
 	}
 	rd := &l.loop.readers

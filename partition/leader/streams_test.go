@@ -8,13 +8,15 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // startWriters starts an instance with so many activities, and returns their attempts.
-func (s *story) startWriters(id string, n int) (all []AttemptID) {
-	if _, err := s.leader.Start(s.t.Context(), StartRequest{Instance: ref(id), Name: fmt.Sprint("fan:", n), Execution: "x"}); err != nil {
+func (s *story) startWriters(id string, n int) (all []contract.AttemptID) {
+	if _, err := s.leader.Start(s.t.Context(), api.StartRequest{Instance: ref(id), Name: fmt.Sprint("fan:", n), Execution: "x"}); err != nil {
 		s.t.Fatal(err)
 	}
 	s.take()
@@ -40,10 +42,10 @@ func TestWritesAreBoundedAndStarveNoTurn(t *testing.T) {
 		s.log.hold(true)
 		stored, refused := 0, 0
 		for _, id := range attempts {
-			s.leader.WriteStreams([]Writes{{Attempt: id, Written: oneItem("s", itemBytes)}}, func(verdicts []WriteVerdict, err error) {
-				if errors.Is(err, ErrOverloaded) {
+			s.leader.WriteStreams([]contract.Writes{{Attempt: id, Written: oneItem("s", itemBytes)}}, func(verdicts []contract.WriteVerdict, err error) {
+				if errors.Is(err, api.ErrOverloaded) {
 					refused++
-				} else if err == nil && verdicts[0] == WriteStored {
+				} else if err == nil && verdicts[0] == contract.WriteStored {
 					stored++
 				}
 			})
@@ -79,21 +81,23 @@ func TestOpenWritersFitIntoOneEntry(t *testing.T) {
 		for i := range history.MaxStreams {
 			written.Streams = append(written.Streams, oneItem(fmt.Sprintf("%0*d", history.MaxQueueNameBytes, i), 1).Streams...)
 		}
-		var all []Writes
+		var all []contract.Writes
 		for _, attempt := range s.startWriters(id, most+2) {
-			all = append(all, Writes{Attempt: attempt, Written: written})
+			all = append(all, contract.Writes{Attempt: attempt, Written: written})
 		}
-		s.leader.WriteStreams(all, func(verdicts []WriteVerdict, err error) { s.heard("%d %v", slices.Index(verdicts, WriteAgain), err) })
+		s.leader.WriteStreams(all, func(verdicts []contract.WriteVerdict, err error) {
+			s.heard("%d %v", slices.Index(verdicts, contract.WriteAgain), err)
+		})
 		if told := s.take(); told != fmt.Sprintln(most) {
 			t.Errorf("the first write that must wait is %s", told)
 		}
 		s.executor.slow["fan"] = make(chan struct{})
-		s.leader.Complete(ActivityResult{Attempt: all[most].Attempt, Written: written}, func(err error) { s.heard("result %v", err) })
-		s.leader.Complete(ActivityResult{Attempt: all[most+1].Attempt, Written: written, Pending: true}, func(err error) { s.heard("pending %t", errors.Is(err, ErrOverloaded)) })
+		s.leader.Complete(contract.ActivityResult{Attempt: all[most].Attempt, Written: written}, func(err error) { s.heard("result %v", err) })
+		s.leader.Complete(contract.ActivityResult{Attempt: all[most+1].Attempt, Written: written, Pending: true}, func(err error) { s.heard("pending %t", errors.Is(err, api.ErrOverloaded)) })
 		if told := s.take(); told != "pending true\nresult\n" {
 			t.Errorf("got %s", told)
 		}
-		if _, err := s.leader.Terminate(t.Context(), TerminateRequest{Instance: ref(id)}); err != nil {
+		if _, err := s.leader.Terminate(t.Context(), api.TerminateRequest{Instance: ref(id)}); err != nil {
 			t.Errorf("%v\n%s", err, s.take())
 		}
 		if violations := s.check(t); violations != "" {
@@ -127,26 +131,26 @@ func BenchmarkStreamItem(b *testing.B) {
 			b.Error(err)
 		}
 	})
-	var reads []StreamRequest
+	var reads []api.StreamRequest
 	for i := range streams {
 		in := ref(fmt.Sprint("run-", i))
-		if _, err := l.Start(b.Context(), StartRequest{Instance: in, Name: "seq:1", Execution: "x"}); err != nil {
+		if _, err := l.Start(b.Context(), api.StartRequest{Instance: in, Name: "seq:1", Execution: "x"}); err != nil {
 			b.Fatal(err)
 		}
 		<-dispatched
-		reads = append(reads, StreamRequest{Instance: in, Stream: "s", Wait: true})
+		reads = append(reads, api.StreamRequest{Instance: in, Stream: "s", Wait: true})
 	}
 	b.ReportAllocs()
 	b.ResetTimer()
 	for round := range int64(b.N+streams-1) / streams {
-		var all []Writes
+		var all []contract.Writes
 		for _, task := range nodes.given {
 			w := oneItem("s", 8)
 			w.Streams[0].First = round
-			all = append(all, Writes{Attempt: task.Attempt, Written: w})
+			all = append(all, contract.Writes{Attempt: task.Attempt, Written: w})
 		}
 		stored := make(chan error, 1)
-		l.WriteStreams(all, func(_ []WriteVerdict, err error) { stored <- err })
+		l.WriteStreams(all, func(_ []contract.WriteVerdict, err error) { stored <- err })
 		if err := <-stored; err != nil {
 			b.Fatal(err)
 		}

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // The commands of stories about streams. The stream is "s" unless stream= names another.
@@ -20,15 +22,15 @@ func (s *story) streamCommand(c storyCommand) {
 	switch c.Cmd {
 	case "write":
 		id := s.newestAttempt(c.arg(0), c.opt("fence"))
-		s.leader.WriteStreams([]Writes{{Attempt: id, Written: c.written()}}, func(verdicts []WriteVerdict, err error) {
+		s.leader.WriteStreams([]contract.Writes{{Attempt: id, Written: c.written()}}, func(verdicts []contract.WriteVerdict, err error) {
 			text := ""
 			for _, v := range verdicts {
-				text += [...]string{WriteAgain: "again", WriteStored: "stored", WriteUnwanted: "unwanted", WriteFull: "full"}[v]
+				text += [...]string{contract.WriteAgain: "again", contract.WriteStored: "stored", contract.WriteUnwanted: "unwanted", contract.WriteFull: "full"}[v]
 			}
 			s.heard("write of %s: %s %v", describeAttempt(id), text, err)
 		})
 	case "return":
-		r := ActivityResult{
+		r := contract.ActivityResult{
 			Attempt: s.newestAttempt(c.arg(0), c.opt("fence")), Node: "n1", Result: c.payload("result"), Progress: c.payload("data"),
 			Pending: c.HasArg("pending"), Lost: c.HasArg("lost"), Written: c.written(),
 		}
@@ -39,7 +41,7 @@ func (s *story) streamCommand(c storyCommand) {
 	case "read":
 		s.readStream(c)
 	case "streams":
-		all, err := s.leader.Streams(c.context(), StreamsRequest{Instance: ref(c.arg(0))})
+		all, err := s.leader.Streams(c.context(), api.StreamsRequest{Instance: ref(c.arg(0))})
 		s.heard("%+v %v", all, err)
 	}
 }
@@ -70,7 +72,7 @@ func (s *story) readStream(c storyCommand) {
 	s.mu.Lock()
 	last := s.pages[name]
 	s.mu.Unlock()
-	req := StreamRequest{
+	req := api.StreamRequest{
 		Instance: ref(c.arg(0)), Stream: cmp.Or(c.opt("stream"), "s"), FinalOnly: c.HasArg("final"), Wait: c.HasArg("wait"),
 		After: cmp.Or(history.StreamCursor(c.opt("cursor")), last.Next), Epoch: last.Epoch, Run: last.Run,
 	}
@@ -88,7 +90,7 @@ func (s *story) readStream(c storyCommand) {
 	}()
 }
 
-func describePage(page StreamPage) (text string) {
+func describePage(page api.StreamPage) (text string) {
 	for _, item := range page.Items {
 		if item.Retract {
 			text += fmt.Sprintf(" retract(%s %d.%d)", item.Activity, item.Task, item.Index)

@@ -6,32 +6,34 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
 const (
 	// maxWaitingWriteBytes bounds the writes that wait for the loop. The last call may exceed it.
 	maxWaitingWriteBytes = 4 << 20
-	// writesOverhead is the memory of [Writes] without items.
+	// writesOverhead is the memory of [contract.Writes] without items.
 	writesOverhead = 256
 )
 
 // WriteStreams takes what the attempts on one node have written to streams. It does not block.
 //
 // done is called once, from any goroutine, with one verdict for each of all. After an error, such as
-// [ErrOverloaded], the node sends the writes again, to the leader of that time.
-func (l *Leader) WriteStreams(all []Writes, done func([]WriteVerdict, error)) {
+// [api.ErrOverloaded], the node sends the writes again, to the leader of that time.
+func (l *Leader) WriteStreams(all []contract.Writes, done func([]contract.WriteVerdict, error)) {
 	l.pushWrites(&writeBatch{all: all}, done)
 }
 
-func (l *Leader) pushWrites(b *writeBatch, done func([]WriteVerdict, error)) {
-	b.done, b.verdicts = once(&l.callbacks, done), make([]WriteVerdict, 0, len(b.all))
+func (l *Leader) pushWrites(b *writeBatch, done func([]contract.WriteVerdict, error)) {
+	b.done, b.verdicts = once(&l.callbacks, done), make([]contract.WriteVerdict, 0, len(b.all))
 	for _, w := range b.all {
 		b.bytes += int64(w.Written.Bytes() + writesOverhead)
 	}
 	waiting := &l.loop.streamWrites.bytes
-	err := ErrOverloaded
+	err := api.ErrOverloaded
 	if waiting.Add(b.bytes)-b.bytes < maxWaitingWriteBytes {
 		err = l.loop.inputs.push(b, resultInputs)
 	}
@@ -43,15 +45,15 @@ func (l *Leader) pushWrites(b *writeBatch, done func([]WriteVerdict, error)) {
 
 // writeBatch is an input: one call of [Leader.WriteStreams].
 type writeBatch struct {
-	all      []Writes
+	all      []contract.Writes
 	bytes    int64
-	verdicts []WriteVerdict // of those that are handled
-	done     func([]WriteVerdict, error)
+	verdicts []contract.WriteVerdict // of those that are handled
+	done     func([]contract.WriteVerdict, error)
 	byToken  bool  // it is of [Leader.WriteByToken], and has one write to one stream
-	refusal  error // of such a batch; it goes with [WriteFull]
+	refusal  error // of such a batch; it goes with [contract.WriteFull]
 }
 
-func (b *writeBatch) fail() { b.done(nil, ErrNotLeading) }
+func (b *writeBatch) fail() { b.done(nil, api.ErrNotLeading) }
 
 func (b *writeBatch) handle(l *loop) error {
 	l.streamWrites.queue = append(l.streamWrites.queue, b)
@@ -108,16 +110,16 @@ func (sw *streamWrites) step() error {
 // itemsGone is why an attempt is given up after [partition.Gap].
 const itemsGone = "a restore or a recovery has lost items that it wrote to a stream"
 
-func (sw *streamWrites) write(b *writeBatch, w Writes) (_ WriteVerdict, err error) {
+func (sw *streamWrites) write(b *writeBatch, w contract.Writes) (_ contract.WriteVerdict, err error) {
 	ac, id := sw.activities, w.Attempt
 	a := ac.runningAttempt(id)
 	switch {
 	case a == nil && (id.Fence.Epoch > sw.epoch || id.Fence.Epoch < sw.epoch && ac.recovery.surveys(id.Hub) || ac.hasUnwrittenOutcome(id)):
-		return WriteAgain, nil
+		return contract.WriteAgain, nil
 	case a == nil:
-		return WriteUnwanted, nil
+		return contract.WriteUnwanted, nil
 	case w.Written.IsZero() || sw.space.now == NoSpace:
-		return WriteAgain, nil
+		return contract.WriteAgain, nil
 	}
 	var outcome partition.WriteOutcome
 	if b.byToken {
@@ -127,13 +129,13 @@ func (sw *streamWrites) write(b *writeBatch, w Writes) (_ WriteVerdict, err erro
 	}
 	switch outcome {
 	case partition.AllStored:
-		return WriteStored, err
+		return contract.WriteStored, err
 	case partition.Refused:
-		return WriteFull, err
+		return contract.WriteFull, err
 	case partition.Gap:
-		return WriteUnwanted, ac.replace(a, a.node, itemsGone, noDeath, true)
+		return contract.WriteUnwanted, ac.replace(a, a.node, itemsGone, noDeath, true)
 	}
-	return WriteAgain, err
+	return contract.WriteAgain, err
 }
 
 // answer answers a batch when all that its verdicts rest on is committed.
@@ -142,7 +144,7 @@ func (sw *streamWrites) answer(b *writeBatch) {
 	b.all = nil
 	needsCommit := false
 	for _, v := range b.verdicts {
-		needsCommit = needsCommit || v != WriteAgain
+		needsCommit = needsCommit || v != contract.WriteAgain
 	}
 	if !needsCommit {
 		b.done(b.verdicts, nil)
@@ -166,8 +168,8 @@ func (sw *streamWrites) end() {
 }
 
 // hasUnwrittenOutcome reports whether an attempt has ended only in memory. The next leader may still want it.
-func (ac *activities) hasUnwrittenOutcome(id AttemptID) bool {
-	in := ac.instances.loaded[InstanceRef{id.Hub, id.Instance}]
+func (ac *activities) hasUnwrittenOutcome(id contract.AttemptID) bool {
+	in := ac.instances.loaded[api.InstanceRef{Hub: id.Hub, ID: id.Instance}]
 	if in == nil {
 		return false
 	}
@@ -194,7 +196,7 @@ func (ac *activities) takeWritten(a *attempt, r *result) (handled bool, err erro
 			r.fail()
 			return true, err
 		case outcome == partition.TooManyWriters:
-			r.recorded(fmt.Errorf("%w: too many attempts of the instance write to streams", ErrOverloaded))
+			r.recorded(fmt.Errorf("%w: too many attempts of the instance write to streams", api.ErrOverloaded))
 			return true, nil
 		case outcome == partition.Gap:
 			r.recorded(nil) // if the node forgets the attempt, the next leader finds it lost
@@ -223,7 +225,7 @@ func (ac *activities) retractOther(a *attempt) error {
 }
 
 // retractLost is [activities.retract] for an activity that is only in the state, and that no node runs.
-func (ac *activities) retractLost(ref InstanceRef, taskID int32, row *partition.Activity) error {
+func (ac *activities) retractLost(ref api.InstanceRef, taskID int32, row *partition.Activity) error {
 	if !row.HasWriter() || !row.Outside.IsZero() {
 		return nil
 	}

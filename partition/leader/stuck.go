@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/fairclock"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -228,7 +230,7 @@ func (ep *episodes) readClock() {
 
 func (ep *episodes) noteSlow(j *job) {
 	j.slow, j.time.hangsAt, j.time.endless = true, j.since+ep.cfg.Limits.Stuck, ep.cfg.Dev
-	ep.readers.slowRuns.Store(InstanceRef{j.request.Key.Hub, j.request.Key.Instance}, j.began)
+	ep.readers.slowRuns.Store(api.InstanceRef{Hub: j.request.Key.Hub, ID: j.request.Key.Instance}, j.began)
 	if j.awaited {
 		ep.gathering.workers.runningJobs--
 	}
@@ -277,4 +279,4 @@ func (in *loadedInstance) stuck() bool {
 	return in.job != nil && in.record.Parked.Cause == partition.Stuck
 }
 
-var errStuck = fmt.Errorf("%w now: one of its episodes does not yield", ErrNoHandler)
+var errStuck = fmt.Errorf("%w now: one of its episodes does not yield", contract.ErrNoHandler)

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // The process gets no processor for two minutes, while all places have episodes of one orchestrator.
@@ -24,7 +26,7 @@ func TestBusyProcessorParksNothing(t *testing.T) {
 		time.Sleep(2*time.Minute + 100*time.Millisecond)
 		s.executor.release("seq")
 		for i := range 5 * episodes {
-			if _, err := s.leader.Wait(context.Background(), WaitRequest{Instance: ref(fmt.Sprint("seq-", i)), Ended: true}); err != nil {
+			if _, err := s.leader.Wait(context.Background(), api.WaitRequest{Instance: ref(fmt.Sprint("seq-", i)), Ended: true}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/suspicion"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -111,7 +112,7 @@ type HeldActivity struct {
 	Instance history.InstanceID
 	Activity string
 
-	id    AttemptID // without a fence
+	id    contract.AttemptID // without a fence
 	since time.Time
 }
 
@@ -125,7 +126,7 @@ type heldActivities struct {
 	all []HeldActivity
 }
 
-func (hs *heldActivities) add(id AttemptID, row *partition.Activity, now time.Time) {
+func (hs *heldActivities) add(id contract.AttemptID, row *partition.Activity, now time.Time) {
 	id.Fence = history.Fence{}
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
@@ -134,7 +135,7 @@ func (hs *heldActivities) add(id AttemptID, row *partition.Activity, now time.Ti
 	}
 }
 
-func (hs *heldActivities) remove(id AttemptID) {
+func (hs *heldActivities) remove(id contract.AttemptID) {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	hs.all = slices.DeleteFunc(hs.all, func(h HeldActivity) bool { return h.id == id })
@@ -150,7 +151,7 @@ func (hs *heldActivities) list() []HeldActivity {
 const heldReason = "it is quarantined, because one process after the other has ended while it ran"
 
 // describeSuspicion completes the cause of an activity that does not run, if a hold or a trial keeps it waiting.
-func (rd *readers) describeSuspicion(id AttemptID, c *history.Cause, a *partition.Activity) {
+func (rd *readers) describeSuspicion(id contract.AttemptID, c *history.Cause, a *partition.Activity) {
 	if rd.cfg.Warden == nil {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -14,8 +15,8 @@ import (
 // wait meanwhile: events, updates, results of activities, timers that are due, and a request to
 // cancel it. Attempts of activities that run go on, but no other attempt begins. Queries are answered.
 //
-// Errors: [ErrNotFound], and those of all requests.
-func (l *Leader) Suspend(ctx context.Context, req SuspendRequest) error {
+// Errors: [api.ErrNotFound], and those of all requests.
+func (l *Leader) Suspend(ctx context.Context, req api.SuspendRequest) error {
 	patience, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	for {
@@ -30,8 +31,8 @@ func (l *Leader) Suspend(ctx context.Context, req SuspendRequest) error {
 // errLocalRuns says that a suspension would now lose the outcome of a local attempt, which a saga would then undo.
 var errLocalRuns = errors.New("a local activity runs")
 
-// Resume resumes an instance. Errors: [ErrSuspendedAbove], and as for [Leader.Suspend].
-func (l *Leader) Resume(ctx context.Context, req ResumeRequest) error {
+// Resume resumes an instance. Errors: [api.ErrSuspendedAbove], and as for [Leader.Suspend].
+func (l *Leader) Resume(ctx context.Context, req api.ResumeRequest) error {
 	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*resumeCommand)(&req)})
 }
 
@@ -41,23 +42,23 @@ func (l *Leader) steer(ctx context.Context, reason string, q *request) error {
 		return err
 	}
 	if err := history.ValidateReason(reason); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	_, err := l.call(ctx, q)
 	return err
 }
 
-type suspendCommand SuspendRequest
+type suspendCommand api.SuspendRequest
 
 func (r *suspendCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	}
 	if q.sparesLocal && in.runsLocal() {
 		in.suspendsSoon = true
 		delete(l.answers.pending, q.key())
-		l.answers.answer(q, StartAnswer{}, errLocalRuns)
+		l.answers.answer(q, api.StartAnswer{}, errLocalRuns)
 		return nil
 	}
 	if rec := in.record; !rec.Status.Ended() && (!rec.SuspendedItself() || r.Recurse && !rec.SuspendsChildren) {
@@ -72,15 +73,15 @@ func (r *suspendCommand) do(l *loop, q *request, in *loadedInstance) error {
 			return err
 		}
 	}
-	l.answers.conclude(q, StartAnswer{}, nil)
+	l.answers.conclude(q, api.StartAnswer{}, nil)
 	return nil
 }
 
-type resumeCommand ResumeRequest
+type resumeCommand api.ResumeRequest
 
 func (r *resumeCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	}
 	switch rec := in.record; {
@@ -95,10 +96,10 @@ func (r *resumeCommand) do(l *loop, q *request, in *loadedInstance) error {
 			return err
 		}
 	case rec.Above.By != "":
-		l.answer(q, StartAnswer{}, fmt.Errorf("%w; resume %q instead", ErrSuspendedAbove, rec.Above.By))
+		l.answer(q, api.StartAnswer{}, fmt.Errorf("%w; resume %q instead", api.ErrSuspendedAbove, rec.Above.By))
 		return nil
 	}
-	l.answers.conclude(q, StartAnswer{}, nil)
+	l.answers.conclude(q, api.StartAnswer{}, nil)
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -63,7 +64,7 @@ func (ac *activities) settleCanceled(a *attempt) error {
 }
 
 // recoverCanceled is [activityRecovery.recover] for a canceled activity.
-func (ac *activities) recoverCanceled(ref InstanceRef, taskID int32) error {
+func (ac *activities) recoverCanceled(ref api.InstanceRef, taskID int32) error {
 	in, err := ac.instances.load(ref)
 	if err != nil {
 		return err

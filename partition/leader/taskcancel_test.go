@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 func init() {
@@ -80,11 +82,11 @@ func pair(s *seen, _ string) []history.Body {
 	return append(want, done(verdictOn(s.ended[1])))
 }
 
-func (s *story) askToEnd(id AttemptID, reason string) {
+func (s *story) askToEnd(id contract.AttemptID, reason string) {
 	s.note("ask %s to end: %s", describeAttempt(id), reason)
 }
 
-func (s *story) traceFunctions(ids []AttemptID, done func([]FunctionTrace)) {
+func (s *story) traceFunctions(ids []contract.AttemptID, done func([]FunctionTrace)) {
 	done(slices.Repeat([]FunctionTrace{{Runs: !s.quiet.Load()}}, len(ids)))
 }
 
@@ -94,7 +96,7 @@ func (c *exactClient) cancelActivity(options string) {
 }
 
 // checkCanceled compares the outcome of a canceled activity with what the nodes have seen.
-func (w *world) checkCanceled(in Instance) {
+func (w *world) checkCanceled(in api.Instance) {
 	const rule = "a call returns what has happened"
 	got, recorded := string(in.Output), w.ledger.results[resultKey(in.Ref.ID, "in")]
 	w.require(in.Status == history.Completed && (recorded == "" || got == recorded), rule, "%s is %v with %q, but %q was recorded", in.Ref.ID, in.Status, got, recorded)
@@ -104,15 +106,15 @@ func (w *world) checkCanceled(in Instance) {
 	case got == history.FailureCanceled+",not-begun":
 		w.require(!began, rule, "the activity of %s has begun", in.Ref.ID)
 	default:
-		runs := slices.ContainsFunc(w.nodes.held, func(id AttemptID) bool { return id.Instance == in.Ref.ID })
+		runs := slices.ContainsFunc(w.nodes.held, func(id contract.AttemptID) bool { return id.Instance == in.Ref.ID })
 		w.require(strings.HasSuffix(got, ",may-have-acted") && !runs, rule, "%s has got %q; its attempt runs: %t", in.Ref.ID, got, runs)
 	}
 }
 
-func (n *exactNodes) traceFunctions(ids []AttemptID, done func([]FunctionTrace)) {
+func (n *exactNodes) traceFunctions(ids []contract.AttemptID, done func([]FunctionTrace)) {
 	traces := make([]FunctionTrace, len(ids))
 	for i, asked := range ids {
-		traces[i].Runs = slices.ContainsFunc(n.held, func(id AttemptID) bool { return id.Instance == asked.Instance })
+		traces[i].Runs = slices.ContainsFunc(n.held, func(id contract.AttemptID) bool { return id.Instance == asked.Instance })
 	}
 	done(traces)
 }

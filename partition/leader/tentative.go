@@ -3,6 +3,7 @@ package leader
 import (
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -11,7 +12,7 @@ import (
 // acknowledged stands in line. Only the ask is committed meanwhile. With the answer, the request is carried out anew,
 // so all rules of a start apply at that moment. A new leader finds no request for the answer, and releases the ticket.
 type tentativeStarts struct {
-	waiting map[InstanceRef]*tentativeStart
+	waiting map[api.InstanceRef]*tentativeStart
 	bytes   int
 	byLane  map[*outLane]int // the bytes by the partition whose answer they wait for
 }
@@ -57,7 +58,7 @@ func (ts *tentativeStarts) ask(l *loop, q *request, r *startCommand, in *loadedI
 			return err
 		}
 		if ts.waiting == nil {
-			ts.waiting, ts.byLane = make(map[InstanceRef]*tentativeStart), make(map[*outLane]int)
+			ts.waiting, ts.byLane = make(map[api.InstanceRef]*tentativeStart), make(map[*outLane]int)
 		}
 		ts.waiting[in.ref] = t
 	}
@@ -69,7 +70,7 @@ func (ts *tentativeStarts) ask(l *loop, q *request, r *startCommand, in *loadedI
 }
 
 // answer carries out the starts that wait for a message of an owner, if there are any.
-func (ts *tentativeStarts) answer(ref InstanceRef, m *history.QueueMessage) error {
+func (ts *tentativeStarts) answer(ref api.InstanceRef, m *history.QueueMessage) error {
 	t := ts.waiting[ref]
 	if t == nil || t.ticket != m.Ticket || t.queue.Queue != m.Entry.Queue {
 		return nil
@@ -95,7 +96,7 @@ func (ts *tentativeStarts) answer(ref InstanceRef, m *history.QueueMessage) erro
 func (r *startCommand) admit(l *loop, q *request, in *loadedInstance) (bool, error) {
 	switch {
 	case r.answer != nil && r.answer.Op == history.QueueRefuse:
-		l.answers.conclude(q, StartAnswer{}, refusalOf(r.answer.Failure))
+		l.answers.conclude(q, api.StartAnswer{}, refusalOf(r.answer.Failure))
 		return false, nil
 	case r.answer != nil:
 		return true, nil
@@ -130,7 +131,7 @@ func ticketRun(q *request, r *startCommand) history.ExecutionID {
 // refusalOf returns the error for the failure with which an owner has refused a start.
 func refusalOf(f *history.Failure) error {
 	if f.Type == history.FailureNoQueue {
-		return fmt.Errorf("%w: %s", ErrNoQueue, f.Message)
+		return fmt.Errorf("%w: %s", api.ErrNoQueue, f.Message)
 	}
-	return fmt.Errorf("%w: %s", ErrQueueFull, f.Message)
+	return fmt.Errorf("%w: %s", api.ErrQueueFull, f.Message)
 }

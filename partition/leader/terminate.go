@@ -5,38 +5,39 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Terminate ends an instance. It returns when the end is committed. With Recurse, it returns which run has ended. A
 // repeated request returns the same one, even if another start has replaced it since.
-func (l *Leader) Terminate(ctx context.Context, req TerminateRequest) (Run, error) {
+func (l *Leader) Terminate(ctx context.Context, req api.TerminateRequest) (api.Run, error) {
 	if len(req.Reason) > history.MaxPayloadBytes {
-		return "", fmt.Errorf("%w: reason of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Reason), history.MaxPayloadBytes)
+		return "", fmt.Errorf("%w: reason of %d bytes; at most %d are allowed", api.ErrTooLarge, len(req.Reason), history.MaxPayloadBytes)
 	}
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
 		return "", err
 	}
 	a, err := l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*terminateCommand)(&req)})
-	return Run(a.Execution), err
+	return api.Run(a.Execution), err
 }
 
-type terminateCommand TerminateRequest
+type terminateCommand api.TerminateRequest
 
 func (r *terminateCommand) do(l *loop, q *request, in *loadedInstance) error {
 	var refusal error
-	var ended StartAnswer
+	var ended api.StartAnswer
 	if r.Recurse && in.record != nil {
 		ended.Execution = in.record.StartedAs()
 	}
 	switch {
 	case in.record == nil:
-		refusal = ErrNotFound
+		refusal = api.ErrNotFound
 	case r.Strict && in.record.Status.Ended():
-		refusal = ErrEnded
+		refusal = api.ErrEnded
 	case r.Strict && in.record.Sections > 0:
-		refusal = ErrNotEnded
+		refusal = api.ErrNotEnded
 	case !in.record.Status.Ended():
 		if err := l.episodes.terminate(in, l.episodes.newTermination(r.Reason, r.Recurse)); err != nil {
 			return err

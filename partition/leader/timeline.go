@@ -4,13 +4,15 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/timeline"
 )
 
-// Timeline reads the whole history, and what is pending. The answer is linearizable. Errors: [ErrNotFound].
-func (l *Leader) Timeline(ctx context.Context, req TimelineRequest) (t timeline.Timeline, err error) {
+// Timeline reads the whole history, and what is pending. The answer is linearizable. Errors: [api.ErrNotFound].
+func (l *Leader) Timeline(ctx context.Context, req api.TimelineRequest) (t timeline.Timeline, err error) {
 	err = l.loop.readers.readExecution(ctx, req.Instance, req.Execution, func(x executionReader) error {
 		b := timeline.NewBuilder(req.Query, int(x.record.Events))
 		if err := x.events(ctx, nil, func(e history.Event) bool { b.Add(e); return true }); err != nil {
@@ -39,8 +41,8 @@ func (l *Leader) Timeline(ctx context.Context, req TimelineRequest) (t timeline.
 	return t, err
 }
 
-// HistoryLines reads the history up to the end of the page. The answer is linearizable. Errors: [ErrNotFound].
-func (l *Leader) HistoryLines(ctx context.Context, req LinesRequest) (page timeline.Lines, err error) {
+// HistoryLines reads the history up to the end of the page. The answer is linearizable. Errors: [api.ErrNotFound].
+func (l *Leader) HistoryLines(ctx context.Context, req api.LinesRequest) (page timeline.Lines, err error) {
 	err = l.loop.readers.readExecution(ctx, req.Instance, req.Execution, func(x executionReader) (err error) {
 		page, err = x.lines(ctx, req.Query)
 		return err
@@ -67,7 +69,7 @@ type executionReader struct {
 	record *partition.Record
 }
 
-func (rd *readers) readExecution(ctx context.Context, ref InstanceRef, e history.ExecutionID, read func(executionReader) error) error {
+func (rd *readers) readExecution(ctx context.Context, ref api.InstanceRef, e history.ExecutionID, read func(executionReader) error) error {
 	addr := partition.NewAddress(rd.cfg.Partition, ref.Hub, ref.ID)
 	return rd.readConfirmed(ctx, func(s partition.Reader) error {
 		rec, err := partition.ReadRecord(s, addr)
@@ -75,7 +77,7 @@ func (rd *readers) readExecution(ctx context.Context, ref InstanceRef, e history
 			return err
 		}
 		if rec == nil || rec.Entity != nil || rec.Of(e) == nil {
-			return ErrNotFound
+			return api.ErrNotFound
 		}
 		return read(executionReader{rd, s, addr, rec.Of(e)})
 	})
@@ -93,7 +95,7 @@ func (x executionReader) events(ctx context.Context, whole []int, fn func(histor
 	payloads, position := partition.HistoryReader{Address: x.addr, Execution: x.record.StoredAs()}, 0
 	return outline.Read(x.state, 0, x.record.Episodes, func(episode int64, events []history.Event, _ int) (_ bool, err error) {
 		if x.ctx.Err() != nil { // the end of the leadership waits for this read
-			return false, ErrNotLeading
+			return false, api.ErrNotLeading
 		}
 		position += len(events)
 		if n, _ := slices.BinarySearch(whole, position+1); n > 0 {
@@ -114,7 +116,7 @@ func (x executionReader) events(ctx context.Context, whole []int, fn func(histor
 // pending says where an activity is.
 func (x executionReader) pending(task int32, a *partition.Activity) timeline.Pending {
 	p := timeline.Pending{Earlier: a.Attempts, Number: a.Attempt, Panic: a.Panic}
-	id := AttemptID{Partition: x.addr.Partition, Hub: x.addr.Hub, Instance: x.addr.ID, Execution: a.Execution, TaskID: task}
+	id := contract.AttemptID{Partition: x.addr.Partition, Hub: x.addr.Hub, Instance: x.addr.ID, Execution: a.Execution, TaskID: task}
 	if !a.Outside.IsZero() {
 		p.Running = true
 		p.Earlier, p.Node, p.Began = a.OutsideAttempt()

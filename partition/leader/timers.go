@@ -6,6 +6,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -182,7 +183,7 @@ func (ts *timers) fireIfArmed(q *turnQueue, t loadedTimer) error {
 	if m := ts.cfg.Meter; m != nil {
 		m.Fired(max(ts.now.Sub(t.timer.Due), 0))
 	}
-	in, err := ts.instances.load(InstanceRef{t.timer.Address.Hub, t.timer.Address.ID})
+	in, err := ts.instances.load(api.InstanceRef{Hub: t.timer.Address.Hub, ID: t.timer.Address.ID})
 	if err != nil {
 		return err
 	}

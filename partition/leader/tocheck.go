@@ -3,6 +3,7 @@ package leader
 import (
 	"cmp"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -20,7 +21,7 @@ func (ac *activities) listOpen(in *loadedInstance, t partition.Turn, taken []*me
 // dismissOfRun forgets the steps that a person has checked, or the unread events.
 func (d *dismissal) dismissOfRun(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil || in.entity != nil {
-		l.answer(q, StartAnswer{}, ErrNotFound)
+		l.answer(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	}
 	if in.fresh { // it may have inherited steps, whose histories it gets by that
@@ -44,6 +45,6 @@ func (d *dismissal) dismissOfRun(l *loop, q *request, in *loadedInstance) error 
 	if wasKept { // retention may have passed over it
 		l.whenCommitted(func() { l.retention.ended(ended) })
 	}
-	l.answer(q, StartAnswer{}, nil)
+	l.answer(q, api.StartAnswer{}, nil)
 	return nil
 }

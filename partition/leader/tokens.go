@@ -6,14 +6,15 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // CompleteByToken completes an attempt of an activity by its token. It returns when that is
-// committed. Errors: [ErrStale] if the attempt is no longer needed, and those of all requests.
-func (l *Leader) CompleteByToken(ctx context.Context, req CompleteRequest) error {
-	ref := InstanceRef{req.Token.Hub, req.Token.Instance}
+// committed. Errors: [api.ErrStale] if the attempt is no longer needed, and those of all requests.
+func (l *Leader) CompleteByToken(ctx context.Context, req api.CompleteRequest) error {
+	ref := api.InstanceRef{Hub: req.Token.Hub, ID: req.Token.Instance}
 	if err := validateTarget(ref, req.Identity); err != nil {
 		return err
 	}
@@ -26,15 +27,15 @@ func (l *Leader) CompleteByToken(ctx context.Context, req CompleteRequest) error
 
 // HeartbeatByToken says that an attempt is still being worked on, and saves its progress. It
 // returns when that is committed. Errors: as for [Leader.CompleteByToken].
-func (l *Leader) HeartbeatByToken(ctx context.Context, req HeartbeatRequest) error {
-	ref := InstanceRef{req.Token.Hub, req.Token.Instance}
-	if err := validateTarget(ref, RequestIdentity{}); err != nil {
+func (l *Leader) HeartbeatByToken(ctx context.Context, req api.HeartbeatRequest) error {
+	ref := api.InstanceRef{Hub: req.Token.Hub, ID: req.Token.Instance}
+	if err := validateTarget(ref, api.RequestIdentity{}); err != nil {
 		return err
 	}
 	if len(req.Progress) > history.MaxProgressBytes {
-		return fmt.Errorf("%w: progress of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Progress), history.MaxProgressBytes)
+		return fmt.Errorf("%w: progress of %d bytes; at most %d are allowed", api.ErrTooLarge, len(req.Progress), history.MaxProgressBytes)
 	}
-	_, err := l.call(ctx, &request{instance: ref, command: (*heartbeatCommand)(&req), identity: RequestIdentity{ByActivity: true}})
+	_, err := l.call(ctx, &request{instance: ref, command: (*heartbeatCommand)(&req), identity: api.RequestIdentity{ByActivity: true}})
 	return err
 }
 
@@ -57,7 +58,7 @@ func (ac *activities) expectCompletionByToken(a *attempt, r *result) error {
 	return nil
 }
 
-type completeCommand CompleteRequest
+type completeCommand api.CompleteRequest
 
 func (r *completeCommand) do(l *loop, q *request, in *loadedInstance) error {
 	a, err := q.attempt(l, in, r.Token)
@@ -75,13 +76,13 @@ func (r *completeCommand) do(l *loop, q *request, in *loadedInstance) error {
 	case f == nil:
 		return l.activities.finishAttempt(a, l.answers.newMessage(q, &history.TaskCompleted{TaskID: a.id.TaskID, Result: r.Result}))
 	case l.activities.retry(a, f):
-		l.answers.conclude(q, StartAnswer{}, nil)
+		l.answers.conclude(q, api.StartAnswer{}, nil)
 		return nil
 	}
 	return l.activities.finish(a, l.answers.newMessage(q, &history.TaskFailed{TaskID: a.id.TaskID, Failure: f}))
 }
 
-type heartbeatCommand HeartbeatRequest
+type heartbeatCommand api.HeartbeatRequest
 
 func (r *heartbeatCommand) do(l *loop, q *request, in *loadedInstance) error {
 	a, err := q.attempt(l, in, r.Token)
@@ -89,11 +90,11 @@ func (r *heartbeatCommand) do(l *loop, q *request, in *loadedInstance) error {
 		return err
 	}
 	if a.row.Canceled { // nothing else tells it to end; its result is still taken
-		l.answers.conclude(q, StartAnswer{}, ErrStale)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrStale)
 		return nil
 	}
 	l.activities.recordHeartbeat(a, r.Progress)
-	l.answers.conclude(q, StartAnswer{}, nil)
+	l.answers.conclude(q, api.StartAnswer{}, nil)
 	return nil
 }
 
@@ -149,7 +150,7 @@ func (ac *activities) mayBeAdopted(in *loadedInstance, row *partition.Activity, 
 // postpone makes a request wait until the survey is over.
 func (q *request) postpone(l *loop) {
 	if !l.activities.recovery.postpone(q) {
-		q.done <- outcome{err: ErrOverloaded}
+		q.done <- outcome{err: api.ErrOverloaded}
 	}
 }
 
@@ -164,7 +165,7 @@ func (q *request) refuseStale(l *loop, in *loadedInstance, t history.AttemptToke
 		return err
 	}
 	l.stats.StaleResults++
-	l.answers.conclude(q, StartAnswer{}, ErrStale)
+	l.answers.conclude(q, api.StartAnswer{}, api.ErrStale)
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -57,7 +58,7 @@ func TestRecallEndsWithTheLeadership(t *testing.T) {
 	leadership, end := context.WithCancel(t.Context())
 	end()
 	r := recollection{leadership: leadership}
-	if err := r.add(partition.Address{}); !errors.Is(err, ErrNotLeading) {
+	if err := r.add(partition.Address{}); !errors.Is(err, api.ErrNotLeading) {
 		t.Errorf("got %v, want ErrNotLeading", err)
 	}
 }

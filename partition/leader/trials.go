@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -233,7 +234,7 @@ func (tr *trials) nextOf(r *trialRange) (*loadedInstance, error) {
 	if err != nil {
 		return nil, err
 	}
-	return tr.instances.load(InstanceRef{addr.Hub, addr.ID})
+	return tr.instances.load(api.InstanceRef{Hub: addr.Hub, ID: addr.ID})
 }
 
 // isNewTo reports whether one of the programs has not tried an instance.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
@@ -14,7 +15,7 @@ import (
 func (s *story) startMany(id, name string, n int) {
 	s.t.Helper()
 	for i := range n {
-		if _, err := s.leader.Start(context.Background(), StartRequest{Instance: ref(fmt.Sprint(id, "-", i)), Name: name, Execution: "x"}); err != nil {
+		if _, err := s.leader.Start(context.Background(), api.StartRequest{Instance: ref(fmt.Sprint(id, "-", i)), Name: name, Execution: "x"}); err != nil {
 			s.t.Fatal(err)
 		}
 	}
@@ -26,7 +27,7 @@ func (s *story) endsSoon(id, name string) {
 	s.startMany(id, name, 1)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	if _, err := s.leader.Wait(ctx, WaitRequest{Instance: ref(id + "-0"), Ended: true}); err != nil {
+	if _, err := s.leader.Wait(ctx, api.WaitRequest{Instance: ref(id + "-0"), Ended: true}); err != nil {
 		s.t.Errorf("%s has not ended: %v", id, err)
 	}
 }
@@ -60,7 +61,7 @@ func TestBlockedOrchestratorStopsNoOther(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		s.entities.slow["counter"] = make(chan struct{})
 		for i := range 2 * places {
-			if err := s.leader.Signal(context.Background(), SignalRequest{Entity: ref(fmt.Sprint("@counter@", i)), Operation: "add:1"}); err != nil {
+			if err := s.leader.Signal(context.Background(), api.SignalRequest{Entity: ref(fmt.Sprint("@counter@", i)), Operation: "add:1"}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -93,7 +94,7 @@ func TestBlockedQueriesStopNoOther(t *testing.T) {
 		s.executor.slow["seq"] = make(chan struct{})
 		for i := range 32 * episodes {
 			go func() {
-				_, err := s.leader.Query(context.Background(), QueryRequest{Instance: ref(fmt.Sprint("seq-", i)), Name: "events"})
+				_, err := s.leader.Query(context.Background(), api.QueryRequest{Instance: ref(fmt.Sprint("seq-", i)), Name: "events"})
 				s.heard("%v", err) // all are refused in the end
 			}()
 		}

@@ -1,6 +1,10 @@
 package leader
 
-import "context"
+import (
+	"context"
+
+	"github.com/reprise-run/reprise/api"
+)
 
 // TrimLanes deletes the messages to other partitions that have arrived. It returns when that is committed.
 // The leader does it by itself after a moment.
@@ -16,7 +20,7 @@ func (l *Leader) TrimLanes(ctx context.Context) error {
 // trimming is an input: somebody wants the delivered messages to be deleted.
 type trimming struct{ done chan error } // capacity 1
 
-func (t *trimming) fail() { t.done <- ErrNotLeading }
+func (t *trimming) fail() { t.done <- api.ErrNotLeading }
 
 func (t *trimming) handle(l *loop) error {
 	for _, lane := range l.lanes.outLanes {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -21,7 +22,7 @@ func takeAll(instances ...string) (order []string) {
 	tq := newTurnQueues(&base{cfg: Config{Limits: Limits{}.withDefaults()}})
 	for _, text := range instances {
 		hub, name, _ := strings.Cut(text, "/")
-		in := &loadedInstance{ref: InstanceRef{history.TaskHub(hub), history.InstanceID(text)}, record: &partition.Record{}}
+		in := &loadedInstance{ref: api.InstanceRef{Hub: history.TaskHub(hub), ID: history.InstanceID(text)}, record: &partition.Record{}}
 		if in.record.Name = strings.TrimSuffix(name, "+"); in.record.Name != name {
 			in.record.Episodes = 1
 		} else if in.record.Name = strings.TrimSuffix(name, "-"); in.record.Name != name {
@@ -137,8 +138,8 @@ func TestRoundEndsIfARationBeginsThatIsUsedUp(t *testing.T) {
 			s.log.commit(len(s.loop.inFlight))
 		}
 	}
-	answers := func(of InstanceRef) int {
-		q := &query{QueryRequest: QueryRequest{Instance: of, Name: "q"}, ctx: t.Context(), done: make(chan queryOutcome, 1)}
+	answers := func(of api.InstanceRef) int {
+		q := &query{QueryRequest: api.QueryRequest{Instance: of, Name: "q"}, ctx: t.Context(), done: make(chan queryOutcome, 1)}
 		settle(q)
 		return len(q.done)
 	}
@@ -202,8 +203,8 @@ func (s *story) startAll(id, name string, n int, at time.Time) []error {
 }
 
 func (s *story) startOne(id, name string, at time.Time) error {
-	_, err := s.leader.Start(s.t.Context(), StartRequest{
-		Instance: ref(id), Name: name, Execution: "x", ScheduledStart: at, Identity: RequestIdentity{ID: id, Sent: s.begin},
+	_, err := s.leader.Start(s.t.Context(), api.StartRequest{
+		Instance: ref(id), Name: name, Execution: "x", ScheduledStart: at, Identity: api.RequestIdentity{ID: id, Sent: s.begin},
 	})
 	return err
 }
@@ -217,10 +218,10 @@ func (s *story) mustStartAll(id, name string, n int, at time.Time) {
 }
 
 // statuses returns what is known about the instances of startAll.
-func (s *story) statuses(id string, n int) (all []Instance) {
+func (s *story) statuses(id string, n int) (all []api.Instance) {
 	s.t.Helper()
 	for i := range n {
-		in, err := s.leader.Status(s.t.Context(), StatusRequest{Instance: ref(fmt.Sprint(id, "-", i))})
+		in, err := s.leader.Status(s.t.Context(), api.StatusRequest{Instance: ref(fmt.Sprint(id, "-", i))})
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -229,8 +230,8 @@ func (s *story) statuses(id string, n int) (all []Instance) {
 	return all
 }
 
-func (s *story) open(id string, n int) []Instance {
-	return slices.DeleteFunc(s.statuses(id, n), func(in Instance) bool { return in.Status == history.Completed })
+func (s *story) open(id string, n int) []api.Instance {
+	return slices.DeleteFunc(s.statuses(id, n), func(in api.Instance) bool { return in.Status == history.Completed })
 }
 
 func (s *story) wantAllCompleted(id string, n int) {
@@ -308,11 +309,11 @@ func TestStartsAreRefusedByTheirOwnQueue(t *testing.T) {
 		stop := s.slowCommits()
 		s.mustStartAll("burst", "echo", burst, time.Time{})
 		time.Sleep(time.Second) // of simulated time, in which the queue hardly moves
-		refusal, ok := errors.AsType[*OverloadError](s.startOne("more", "echo", time.Time{}))
+		refusal, ok := errors.AsType[*api.OverloadError](s.startOne("more", "echo", time.Time{}))
 		if !ok || !strings.Contains(refusal.Reason, `instances of "echo" wait`) {
 			t.Errorf("a start behind the burst got %v", refusal)
 		}
-		if _, err := s.leader.Status(t.Context(), StatusRequest{Instance: ref("more")}); !errors.Is(err, ErrNotFound) {
+		if _, err := s.leader.Status(t.Context(), api.StatusRequest{Instance: ref("more")}); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("the status of the refused instance: %v", err)
 		}
 		if err := errors.Join(s.startOne("burst-7", "echo", time.Time{}), s.startOne("tomorrow", "echo", s.begin.Add(24*time.Hour))); err != nil {

@@ -153,7 +153,7 @@ func (in *loadedInstance) addTailPayloads(rows []history.PayloadRow) {
 
 // addEffects attaches the effects of a turn to the open entry, and begins the next execution if
 // the instance continues as new. key names the execution of the turn.
-func (ep *episodes) addEffects(in *loadedInstance, key ExecutionKey, fx partition.Effects) error {
+func (ep *episodes) addEffects(in *loadedInstance, key contract.ExecutionKey, fx partition.Effects) error {
 	for _, u := range fx.Replied {
 		ep.tellReply(in, u, false)
 	}
@@ -188,7 +188,7 @@ func (ep *episodes) addEffects(in *loadedInstance, key ExecutionKey, fx partitio
 
 // continueAsNew begins the next execution of an instance with the messages in first. The turn has
 // stored all other messages of the instance.
-func (ep *episodes) continueAsNew(in *loadedInstance, old ExecutionKey, first []*partition.InboxMessage) {
+func (ep *episodes) continueAsNew(in *loadedInstance, old contract.ExecutionKey, first []*partition.InboxMessage) {
 	ep.cfg.Executor.Forget(old)
 	ep.instances.markWritten(in, in.messages)
 	in.tail = nil

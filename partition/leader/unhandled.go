@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -17,16 +18,16 @@ import (
 const failedPerPage = 100
 
 // FailedSignals lists failed signals. It sees everything that was committed before the call.
-func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (FailedSignalsPage, error) {
+func (l *Leader) FailedSignals(ctx context.Context, req api.FailedSignalsRequest) (api.FailedSignalsPage, error) {
 	if err := history.ValidateTaskHub(req.Hub); err != nil {
-		return FailedSignalsPage{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return api.FailedSignalsPage{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	id, text, within := strings.Cut(string(req.After), "\x00")
 	text, item, _ := strings.Cut(text, "/")
 	number, err := strconv.ParseUint(text, 10, 64)
 	index, indexErr := strconv.ParseUint(cmp.Or(item, "0"), 10, 31)
 	if within && err != nil || indexErr != nil {
-		return FailedSignalsPage{}, fmt.Errorf("%w: the token is not one of this list", ErrInvalid)
+		return api.FailedSignalsPage{}, fmt.Errorf("%w: the token is not one of this list", api.ErrInvalid)
 	}
 	req.Partition, req.After = l.loop.cfg.Partition, history.InstanceID(id)
 	p := unhandledPage{req: req, number: number, index: int(index)}
@@ -41,8 +42,8 @@ func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (F
 
 // unhandledPage collects a page.
 type unhandledPage struct {
-	FailedSignalsPage
-	req    FailedSignalsRequest
+	api.FailedSignalsPage
+	req    api.FailedSignalsRequest
 	number uint64 // from behind the ID in req.After; 0: none
 	index  int    // from behind that number; 0: none
 	bytes  int
@@ -175,7 +176,7 @@ func (is *instances) refuseReplacement(in *loadedInstance) (refusal, _ error) {
 	if err != nil || x.FitsEntry() {
 		return nil, err
 	}
-	return fmt.Errorf("%w: the run has more unread events than a replacement can keep; rewind it, or dismiss them first", ErrInvalid), nil
+	return fmt.Errorf("%w: the run has more unread events than a replacement can keep; rewind it, or dismiss them first", api.ErrInvalid), nil
 }
 
 // inherit is called before the rows of a replaced run are deleted.

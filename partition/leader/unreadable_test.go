@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 var errBadBlock = errors.New("checksum mismatch")
@@ -26,7 +28,7 @@ func (s badSnapshots) NewIter(o *pebble.IterOptions) (*pebble.Iterator, error) {
 func TestFailedReadEndsTheLeadership(t *testing.T) {
 	for name, read := range map[string]func(context.Context, *Leader) error{
 		"of a caller": func(ctx context.Context, l *Leader) error {
-			_, err := l.History(ctx, HistoryRequest{Instance: ref("a")})
+			_, err := l.History(ctx, api.HistoryRequest{Instance: ref("a")})
 			return err
 		},
 		"of a replay": func(ctx context.Context, l *Leader) error {
@@ -40,7 +42,7 @@ func TestFailedReadEndsTheLeadership(t *testing.T) {
 				s := newStory(t)
 				defer s.close()
 				s.lead()
-				if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref("a"), Name: "sleep:2s", Execution: "x"}); err != nil {
+				if _, err := s.leader.Start(t.Context(), api.StartRequest{Instance: ref("a"), Name: "sleep:2s", Execution: "x"}); err != nil {
 					t.Fatal(err)
 				}
 				s.crash()
@@ -50,7 +52,7 @@ func TestFailedReadEndsTheLeadership(t *testing.T) {
 				defer cancel()
 				ended := make(chan error)
 				go func() { ended <- l.Run(ctx) }()
-				if err := read(ctx, l); !errors.Is(err, ErrNotLeading) {
+				if err := read(ctx, l); !errors.Is(err, api.ErrNotLeading) {
 					t.Errorf("the caller got %v, want ErrNotLeading", err)
 				}
 				if err := <-ended; !errors.Is(err, errBadBlock) {
@@ -58,7 +60,7 @@ func TestFailedReadEndsTheLeadership(t *testing.T) {
 				}
 
 				s.lead()
-				if in, err := s.leader.Wait(t.Context(), WaitRequest{Instance: ref("a"), Ended: true, Payloads: true}); string(in.Output) != "slept" {
+				if in, err := s.leader.Wait(t.Context(), api.WaitRequest{Instance: ref("a"), Ended: true, Payloads: true}); string(in.Output) != "slept" {
 					t.Errorf("under the next leader, the run is %v: %v", in.Status, err)
 				}
 			})

@@ -3,6 +3,7 @@ package leader
 import (
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
@@ -10,7 +11,7 @@ import (
 
 // addUntaken adds the events and updates that have arrived and that the code has not taken. Some are
 // in its history, others are stored until it runs. Those that it has skipped follow, and then those of replaced runs.
-func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
+func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Record, in *api.Instance) error {
 	if rec.DroppedEvents == 0 && (rec.Status.Ended() && len(rec.Untaken) == 0 || rec.Buffered+rec.Stored == 0) {
 		in.Untaken = slices.Concat(rec.Skipped, rec.Inherited())
 		return nil

@@ -3,6 +3,8 @@ package leader
 import (
 	"testing"
 	"testing/synctest"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 func TestEventsWithoutAReceiverAreCounted(t *testing.T) {
@@ -12,12 +14,12 @@ func TestEventsWithoutAReceiverAreCounted(t *testing.T) {
 		s.lead()
 		s.startMany("busy", "listen:9", 1)
 		synctest.Wait()
-		if err := s.leader.Suspend(t.Context(), SuspendRequest{Instance: ref("busy-0")}); err != nil {
+		if err := s.leader.Suspend(t.Context(), api.SuspendRequest{Instance: ref("busy-0")}); err != nil {
 			t.Fatal(err)
 		}
 		s.startMany("early", "tell:busy-0", 2)
 		synctest.Wait()
-		if _, err := s.leader.Terminate(t.Context(), TerminateRequest{Instance: ref("busy-0")}); err != nil {
+		if _, err := s.leader.Terminate(t.Context(), api.TerminateRequest{Instance: ref("busy-0")}); err != nil {
 			t.Fatal(err)
 		}
 		s.startMany("late", "tell:busy-0", 1)

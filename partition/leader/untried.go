@@ -3,6 +3,7 @@ package leader
 import (
 	"errors"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
@@ -23,7 +24,7 @@ func (wn *waitNotes) planUntried(in *loadedInstance, kind int) error {
 }
 
 // noteUntried writes the note, unless the instance has ended or can still do without.
-func (wn *waitNotes) noteUntried(ref InstanceRef) error {
+func (wn *waitNotes) noteUntried(ref api.InstanceRef) error {
 	in, err := wn.instances.load(ref)
 	if err != nil || in.record == nil || in.fresh || in.record.Status.Ended() {
 		return err

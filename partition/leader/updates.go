@@ -6,19 +6,20 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Update sends an update to an instance and waits for the reply. The leader remembers replies
 // as it remembers answers: the same request again gets the same reply. If ctx is done first,
-// the update goes on. Errors: [ErrNotFound], [ErrFull], and those of all requests.
-func (l *Leader) Update(ctx context.Context, req UpdateRequest) (UpdateReply, error) {
+// the update goes on. Errors: [api.ErrNotFound], [api.ErrFull], and those of all requests.
+func (l *Leader) Update(ctx context.Context, req api.UpdateRequest) (api.UpdateReply, error) {
 	a, err := l.update(ctx, (*updateCommand)(&req), nil)
 	return a.Reply, err
 }
 
-func (l *Leader) update(ctx context.Context, req *updateCommand, or *orStart) (a SendAnswer, _ error) {
+func (l *Leader) update(ctx context.Context, req *updateCommand, or *orStart) (a api.SendAnswer, _ error) {
 	if err := validateQuestion(req.Instance, req.Name, req.Input); err != nil {
 		return a, err
 	}
@@ -26,10 +27,10 @@ func (l *Leader) update(ctx context.Context, req *updateCommand, or *orStart) (a
 		return a, err
 	}
 	if err := history.ValidateMessageTags(req.Tags); err != nil {
-		return a, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return a, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if err := validateText(req.Identity.ID); err != nil || req.Identity.ID == "" {
-		return a, fmt.Errorf("%w: an update needs a valid request ID; %q is not one", ErrInvalid, req.Identity.ID)
+		return a, fmt.Errorf("%w: an update needs a valid request ID; %q is not one", api.ErrInvalid, req.Identity.ID)
 	}
 	for {
 		if a, err := l.awaitReply(ctx, req, or); a.Reply.Failure != withdrawn {
@@ -40,8 +41,8 @@ func (l *Leader) update(ctx context.Context, req *updateCommand, or *orStart) (a
 	}
 }
 
-func (l *Leader) awaitReply(ctx context.Context, req *updateCommand, or *orStart) (a SendAnswer, _ error) {
-	w := &replyWaiter{ref: req.Instance, request: req.Identity.ID, name: req.Name, told: make(chan UpdateReply, 1)}
+func (l *Leader) awaitReply(ctx context.Context, req *updateCommand, or *orStart) (a api.SendAnswer, _ error) {
+	w := &replyWaiter{ref: req.Instance, request: req.Identity.ID, name: req.Name, told: make(chan api.UpdateReply, 1)}
 	if err := l.loop.readers.replies.add(w); err != nil {
 		return a, err
 	}
@@ -59,7 +60,7 @@ func (l *Leader) awaitReply(ctx context.Context, req *updateCommand, or *orStart
 	return a, err
 }
 
-type updateCommand UpdateRequest
+type updateCommand api.UpdateRequest
 
 // known answers an update that came before. It returns false for a new one.
 func (r *updateCommand) known(l *loop, q *request, in *loadedInstance) (bool, error) {
@@ -76,7 +77,7 @@ func (r *updateCommand) answerAgain(l *loop, q *request, in *loadedInstance, u *
 	l.readers.replies.setRun(q.waiter, u.FirstExecution)
 	switch {
 	case u.Done:
-		l.answerUpdate(q, &UpdateReply{Result: u.Result, Failure: u.Failure, Refused: u.Refused})
+		l.answerUpdate(q, &api.UpdateReply{Result: u.Result, Failure: u.Failure, Refused: u.Refused})
 	case in.record == nil || !in.record.IsExecution(u.FirstExecution) || in.record.Status.Ended():
 		l.answerUpdate(q, endedReply(r.Name))
 	default:
@@ -89,7 +90,7 @@ func (r *updateCommand) answerAgain(l *loop, q *request, in *loadedInstance, u *
 func (r *updateCommand) do(l *loop, q *request, in *loadedInstance) error {
 	switch {
 	case in.record == nil:
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	case in.record.Status.Ended():
 		// It may be the copy of one that an earlier leader has lost, or that a termination has withdrawn.
@@ -113,16 +114,16 @@ func (r *updateCommand) body() history.Body {
 }
 
 // endedReply is the reply to an update of an orchestration that ended without one.
-func endedReply(name string) *UpdateReply {
-	return &UpdateReply{Failure: &history.Failure{
+func endedReply(name string) *api.UpdateReply {
+	return &api.UpdateReply{Failure: &history.Failure{
 		Type: history.FailureEnded, Message: fmt.Sprintf("the orchestration ended before it replied to update %q", name), NonRetriable: true,
 	}}
 }
 
 // lateReply is the reply to an update that came too late: the orchestration ended before an
 // episode took it.
-func lateReply(name string) *UpdateReply {
-	return &UpdateReply{Refused: true, Failure: &history.Failure{
+func lateReply(name string) *api.UpdateReply {
+	return &api.UpdateReply{Refused: true, Failure: &history.Failure{
 		Type: history.FailureEnded, Message: fmt.Sprintf("the orchestration has ended; update %q had no effect", name), NonRetriable: true,
 	}}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/steady"
 	"github.com/reprise-run/reprise/partition"
@@ -49,7 +50,7 @@ func (is *instances) createSeeded(in *loadedInstance, started *history.Execution
 }
 
 // digestInput gives a start with a chosen ID its digest, unless its client has. It runs outside the loop.
-func digestInput(r *StartRequest, cfg *Config) {
+func digestInput(r *api.StartRequest, cfg *Config) {
 	switch {
 	case r.RandomID || len(cfg.secret()) == 0:
 		r.InputDigest = nil
@@ -64,18 +65,18 @@ func digestInput(r *StartRequest, cfg *Config) {
 func (r *startCommand) refusal(l *loop, q *request, in *loadedInstance, old *partition.Record) (refusal, err error) {
 	action := r.Reuse[old.ShownStatus()]
 	if r.SameOrchestrator && !old.IsRunOf(r.Name) {
-		return fmt.Errorf("%w: %q, not %q; choose another ID", ErrOtherOrchestrator, old.Name, r.Name), nil
+		return fmt.Errorf("%w: %q, not %q; choose another ID", api.ErrOtherOrchestrator, old.Name, r.Name), nil
 	}
-	if r.SameOrchestrator && action == KeepExisting && q.orStart == nil && r.InputDigest.Known() {
+	if r.SameOrchestrator && action == api.ReuseKeep && q.orStart == nil && r.InputDigest.Known() {
 		differs, err := r.mayDiffer(&l.instances, in, old)
 		if err != nil {
 			return nil, err
 		}
 		if differs {
-			return fmt.Errorf("%w; it is %v; repeat the first input, or choose another ID", ErrOtherInput, old.ShownStatus()), nil
+			return fmt.Errorf("%w; it is %v; repeat the first input, or choose another ID", api.ErrOtherInput, old.ShownStatus()), nil
 		}
 	}
-	if in.record == nil && action != Replace {
+	if in.record == nil && action != api.ReuseReplace {
 		return alreadyRan(old), nil
 	}
 	return nil, nil
@@ -83,17 +84,17 @@ func (r *startCommand) refusal(l *loop, q *request, in *loadedInstance, old *par
 
 func alreadyRan(old *partition.Record) error {
 	return fmt.Errorf("%w: %q was %v at %s; choose another ID, or purge this one to run it again",
-		ErrAlreadyRan, old.Name, old.Status, old.Completed.Format(time.RFC3339))
+		api.ErrAlreadyRan, old.Name, old.Status, old.Completed.Format(time.RFC3339))
 }
 
 // whyMissing returns the error for the status of an ID without a record.
-func (rd *readers) whyMissing(ref InstanceRef) error {
+func (rd *readers) whyMissing(ref api.InstanceRef) error {
 	return rd.state.read(func(s partition.Reader) error {
 		past, err := partition.ReadPast(s, rd.cfg.secret(), partition.NewAddress(rd.cfg.Partition, ref.Hub, ref.ID), nil)
 		if old := past.Run; old != nil {
-			return fmt.Errorf("%w: %q was %v at %s, and retention has deleted it", ErrRetired, old.Name, old.Status, old.Completed.Format(time.RFC3339))
+			return fmt.Errorf("%w: %q was %v at %s, and retention has deleted it", api.ErrRetired, old.Name, old.Status, old.Completed.Format(time.RFC3339))
 		}
-		return cmp.Or(err, ErrNotFound)
+		return cmp.Or(err, api.ErrNotFound)
 	})
 }
 

@@ -4,21 +4,22 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
-func validateStart(req *StartRequest) error {
+func validateStart(req *api.StartRequest) error {
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
 		return err
 	}
 	if req.Name == "" {
-		return fmt.Errorf("%w: the name of the orchestrator is missing", ErrInvalid)
+		return fmt.Errorf("%w: the name of the orchestrator is missing", api.ErrInvalid)
 	}
 	if req.Execution == "" {
-		return fmt.Errorf("%w: the execution ID is missing", ErrInvalid)
+		return fmt.Errorf("%w: the execution ID is missing", api.ErrInvalid)
 	}
 	if req.Timeout < 0 {
-		return fmt.Errorf("%w: the timeout is %v; it cannot be negative", ErrInvalid, req.Timeout)
+		return fmt.Errorf("%w: the timeout is %v; it cannot be negative", api.ErrInvalid, req.Timeout)
 	}
 	for _, text := range []string{req.Name, req.Version, string(req.Execution)} {
 		if err := validateText(text); err != nil {
@@ -26,33 +27,33 @@ func validateStart(req *StartRequest) error {
 		}
 	}
 	if len(req.Input) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Input), history.MaxPayloadBytes)
+		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", api.ErrTooLarge, len(req.Input), history.MaxPayloadBytes)
 	}
 	if size := history.TagBytes(req.Tags); size > history.MaxTagsBytes {
-		return fmt.Errorf("%w: tags of %d bytes; at most %d are allowed", ErrTooLarge, size, history.MaxTagsBytes)
+		return fmt.Errorf("%w: tags of %d bytes; at most %d are allowed", api.ErrTooLarge, size, history.MaxTagsBytes)
 	}
 	if err := errors.Join(history.ValidateTags(req.Tags), req.Queue.Validate()); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return nil
 }
 
-func validateTarget(ref InstanceRef, id RequestIdentity) error {
+func validateTarget(ref api.InstanceRef, id api.RequestIdentity) error {
 	if err := history.ValidateOrchestrationID(ref.ID); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return validateCommon(ref, id)
 }
 
-func validateEntity(ref InstanceRef, id RequestIdentity) error {
+func validateEntity(ref api.InstanceRef, id api.RequestIdentity) error {
 	if err := history.ValidateEntityID(ref.ID); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return validateCommon(ref, id)
 }
 
 // validateAny checks a request that may be for an orchestration or an entity.
-func validateAny(ref InstanceRef, id RequestIdentity) error {
+func validateAny(ref api.InstanceRef, id api.RequestIdentity) error {
 	if ref.ID.IsEntity() {
 		return validateEntity(ref, id)
 	}
@@ -60,15 +61,15 @@ func validateAny(ref InstanceRef, id RequestIdentity) error {
 }
 
 // validateCommon checks what all requests have in common, those to entities included.
-func validateCommon(ref InstanceRef, id RequestIdentity) error {
+func validateCommon(ref api.InstanceRef, id api.RequestIdentity) error {
 	if err := history.ValidateTaskHub(ref.Hub); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if id.ID != "" && id.Sent.IsZero() {
-		return fmt.Errorf("%w: the request has an ID, but not the time when it was first sent", ErrInvalid)
+		return fmt.Errorf("%w: the request has an ID, but not the time when it was first sent", api.ErrInvalid)
 	}
 	if len(id.ID) > history.MaxNameBytes {
-		return fmt.Errorf("%w: request ID of %d bytes; at most %d are allowed", ErrInvalid, len(id.ID), history.MaxNameBytes)
+		return fmt.Errorf("%w: request ID of %d bytes; at most %d are allowed", api.ErrInvalid, len(id.ID), history.MaxNameBytes)
 	}
 	return nil
 }
@@ -76,14 +77,14 @@ func validateCommon(ref InstanceRef, id RequestIdentity) error {
 // validateText checks a name, a version, or an ID that a client has chosen.
 func validateText(text string) error {
 	if err := history.ValidateName(text); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return nil
 }
 
 // validateQuestion checks a query or an update.
-func validateQuestion(ref InstanceRef, name string, input history.Payload) error {
-	if err := validateTarget(ref, RequestIdentity{}); err != nil {
+func validateQuestion(ref api.InstanceRef, name string, input history.Payload) error {
+	if err := validateTarget(ref, api.RequestIdentity{}); err != nil {
 		return err
 	}
 	if err := validateText(name); err != nil {
@@ -91,9 +92,9 @@ func validateQuestion(ref InstanceRef, name string, input history.Payload) error
 	}
 	switch {
 	case name == "":
-		return fmt.Errorf("%w: the name of the query or update is missing", ErrInvalid)
+		return fmt.Errorf("%w: the name of the query or update is missing", api.ErrInvalid)
 	case len(input) > history.MaxPayloadBytes:
-		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", ErrTooLarge, len(input), history.MaxPayloadBytes)
+		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", api.ErrTooLarge, len(input), history.MaxPayloadBytes)
 	}
 	return nil
 }
@@ -101,10 +102,10 @@ func validateQuestion(ref InstanceRef, name string, input history.Payload) error
 // validateOutcome checks what a client says about the end of an activity.
 func validateOutcome(result history.Payload, f *history.Failure) error {
 	if len(result) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: result of %d bytes; at most %d are allowed", ErrTooLarge, len(result), history.MaxPayloadBytes)
+		return fmt.Errorf("%w: result of %d bytes; at most %d are allowed", api.ErrTooLarge, len(result), history.MaxPayloadBytes)
 	}
 	if f != nil && len(f.Type)+len(f.Code)+len(f.Message)+len(f.Stack)+len(f.Data) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: failure of more than %d bytes", ErrTooLarge, history.MaxPayloadBytes)
+		return fmt.Errorf("%w: failure of more than %d bytes", api.ErrTooLarge, history.MaxPayloadBytes)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -15,12 +16,12 @@ func TestTagsOfAStart(t *testing.T) {
 		want error
 	}{
 		"good":         {map[string]string{"customer": "7", "empty": ""}, nil},
-		"nameless":     {map[string]string{"": "7"}, ErrInvalid},
-		"name no text": {map[string]string{"\xff": "7"}, ErrInvalid},
-		"no text":      {map[string]string{"customer": "\xff"}, ErrInvalid},
-		"too large":    {map[string]string{"customer": strings.Repeat("x", history.MaxTagsBytes)}, ErrTooLarge},
+		"nameless":     {map[string]string{"": "7"}, api.ErrInvalid},
+		"name no text": {map[string]string{"\xff": "7"}, api.ErrInvalid},
+		"no text":      {map[string]string{"customer": "\xff"}, api.ErrInvalid},
+		"too large":    {map[string]string{"customer": strings.Repeat("x", history.MaxTagsBytes)}, api.ErrTooLarge},
 	} {
-		req := StartRequest{Instance: InstanceRef{Hub: history.DefaultTaskHub, ID: "i"}, Name: "o", Execution: "x", Tags: c.tags}
+		req := api.StartRequest{Instance: api.InstanceRef{Hub: history.DefaultTaskHub, ID: "i"}, Name: "o", Execution: "x", Tags: c.tags}
 		if err := validateStart(&req); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}

@@ -6,22 +6,23 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
 // Wait returns when the instance has the status that the request waits for. The entry that
 // changes the status wakes the waiter; there is no polling.
-func (l *Leader) Wait(ctx context.Context, req WaitRequest) (Instance, error) {
+func (l *Leader) Wait(ctx context.Context, req api.WaitRequest) (api.Instance, error) {
 	rd := &l.loop.readers
 	w := &waiter{untilEnd: req.Ended, orSuspended: req.OrSuspended, run: req.Run, told: make(chan *notice, 1)}
 	if err := rd.waiters.add(req.Instance, w); err != nil {
-		return Instance{}, err
+		return api.Instance{}, err
 	}
 	defer rd.waiters.remove(req.Instance, w)
-	status := StatusRequest{Instance: req.Instance, Run: req.Run, Payloads: req.Payloads}
+	status := api.StatusRequest{Instance: req.Instance, Run: req.Run, Payloads: req.Payloads}
 	if !rd.willBeTold(ctx, req.Instance, w) {
 		if err := rd.confirm(ctx); err != nil {
-			return Instance{}, err
+			return api.Instance{}, err
 		}
 		if in, err := rd.statusWithin(ctx, status); err != nil || w.satisfied(in) {
 			return in, err
@@ -29,7 +30,7 @@ func (l *Leader) Wait(ctx context.Context, req WaitRequest) (Instance, error) {
 	}
 	n, err := receive(ctx, w.told, rd.ended)
 	if err != nil {
-		return Instance{}, err
+		return api.Instance{}, err
 	}
 	return rd.describeTold(ctx, status, n)
 }
@@ -38,29 +39,29 @@ func (l *Leader) Wait(ctx context.Context, req WaitRequest) (Instance, error) {
 // [Leader.Wait]. It costs less: the waiter exists before the orchestration can end, so nothing
 // has to be read or confirmed. If Start keeps an existing instance, Execute waits for that one.
 // A request with an identity can be repeated, also while it waits.
-func (l *Leader) Execute(ctx context.Context, req StartRequest) (Instance, error) {
+func (l *Leader) Execute(ctx context.Context, req api.StartRequest) (api.Instance, error) {
 	rd := &l.loop.readers
-	w := &waiter{untilEnd: true, run: Run(req.Execution), told: make(chan *notice, 1)}
+	w := &waiter{untilEnd: true, run: api.Run(req.Execution), told: make(chan *notice, 1)}
 	if err := rd.waiters.add(req.Instance, w); err != nil {
-		return Instance{}, err
+		return api.Instance{}, err
 	}
 	defer rd.waiters.remove(req.Instance, w)
 	answer, err := l.Start(ctx, req)
 	if err != nil {
-		return Instance{}, err
+		return api.Instance{}, err
 	}
 	// The first look at told saves the question to the loop. The second is needed because the
 	// instance may end while the loop answers: then the loop does not know it any more.
 	if len(w.told) == 0 && (answer.Execution != req.Execution || !rd.willBeTold(ctx, req.Instance, w)) && len(w.told) == 0 {
 		// Another request started it, or an earlier copy of this one.
-		return l.Wait(ctx, WaitRequest{Instance: req.Instance, Run: Run(answer.Execution), Ended: true, Payloads: true})
+		return l.Wait(ctx, api.WaitRequest{Instance: req.Instance, Run: api.Run(answer.Execution), Ended: true, Payloads: true})
 	}
 	n, err := receive(ctx, w.told, rd.ended)
 	if err != nil {
-		return Instance{}, err
+		return api.Instance{}, err
 	}
 	if n.custom || n.state.Execution != req.Execution {
-		return rd.describeTold(ctx, StatusRequest{Instance: req.Instance, Payloads: true}, n)
+		return rd.describeTold(ctx, api.StatusRequest{Instance: req.Instance, Payloads: true}, n)
 	}
 	in := n.state // other waiters share the notice
 	in.Input = req.Input
@@ -68,9 +69,9 @@ func (l *Leader) Execute(ctx context.Context, req StartRequest) (Instance, error
 }
 
 // describeTold reads the instance that a waiter was told about.
-func (rd *readers) describeTold(ctx context.Context, status StatusRequest, n *notice) (Instance, error) {
+func (rd *readers) describeTold(ctx context.Context, status api.StatusRequest, n *notice) (api.Instance, error) {
 	in, err := rd.statusWithin(ctx, status)
-	if err == nil && in.Execution == n.state.Execution || errors.Is(err, ErrNotLeading) || err != nil && ctx.Err() != nil {
+	if err == nil && in.Execution == n.state.Execution || errors.Is(err, api.ErrNotLeading) || err != nil && ctx.Err() != nil {
 		return in, err
 	}
 	return n.state, nil // another execution has replaced it, so its input is gone
@@ -79,7 +80,7 @@ func (rd *readers) describeTold(ctx context.Context, status StatusRequest, n *no
 // willBeTold reports whether the loop is certain to tell an added waiter. It is if the instance
 // is in the leader's memory: then an entry that is still to come, or to be applied, ends it.
 // Nothing has to be read or confirmed in that case. False means that it is not known.
-func (rd *readers) willBeTold(ctx context.Context, ref InstanceRef, w *waiter) bool {
+func (rd *readers) willBeTold(ctx context.Context, ref api.InstanceRef, w *waiter) bool {
 	q := &tellQuestion{ref, w, make(chan bool, 1)}
 	if rd.inputs.push(q, requestInputs) != nil {
 		return false
@@ -95,7 +96,7 @@ func (rd *readers) willBeTold(ctx context.Context, ref InstanceRef, w *waiter) b
 
 // tellQuestion is an input: whether the loop will tell a waiter.
 type tellQuestion struct {
-	ref    InstanceRef
+	ref    api.InstanceRef
 	w      *waiter
 	answer chan bool // capacity 1
 }
@@ -111,7 +112,7 @@ func (q *tellQuestion) handle(l *loop) error {
 }
 
 // willTell reports whether an entry that is not applied yet tells a waiter.
-func (l *loop) willTell(ref InstanceRef, w *waiter) bool {
+func (l *loop) willTell(ref api.InstanceRef, w *waiter) bool {
 	tells := func(n *notice) bool { return n.instance == ref && w.matches(n.started) && w.satisfied(n.state) }
 	for _, e := range l.inFlight {
 		if slices.ContainsFunc(e.notices, tells) {
@@ -124,7 +125,7 @@ func (l *loop) willTell(ref InstanceRef, w *waiter) bool {
 // waiters holds the calls that wait for a status. It is safe for concurrent use.
 type waiters struct {
 	mu    sync.Mutex // protects the fields below
-	by    map[InstanceRef][]*waiter
+	by    map[api.InstanceRef][]*waiter
 	count int
 	limit int
 }
@@ -133,7 +134,7 @@ type waiters struct {
 type waiter struct {
 	untilEnd    bool
 	orSuspended bool
-	run         Run          // only this one counts; empty: any
+	run         api.Run      // only this one counts; empty: any
 	told        chan *notice // capacity 1
 }
 
@@ -142,17 +143,17 @@ func (w *waiter) matches(started history.ExecutionID) bool {
 	return w.run.Check(started) == nil
 }
 
-func (w *waiter) satisfied(in Instance) bool {
+func (w *waiter) satisfied(in api.Instance) bool {
 	return in.Status.Ended() || !w.untilEnd && (in.Begun || w.orSuspended && in.Status == history.Suspended)
 }
 
 // add adds a waiter. The caller must then check the present status: the waiter is told only of
 // entries that are applied from now on.
-func (ws *waiters) add(ref InstanceRef, w *waiter) error {
+func (ws *waiters) add(ref api.InstanceRef, w *waiter) error {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if ws.count >= ws.limit {
-		return ErrOverloaded
+		return api.ErrOverloaded
 	}
 	ws.count++
 	ws.by[ref] = append(ws.by[ref], w)
@@ -160,7 +161,7 @@ func (ws *waiters) add(ref InstanceRef, w *waiter) error {
 }
 
 // remove removes a waiter, unless it was told and removed before.
-func (ws *waiters) remove(ref InstanceRef, w *waiter) {
+func (ws *waiters) remove(ref api.InstanceRef, w *waiter) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if i := slices.Index(ws.by[ref], w); i >= 0 {
@@ -168,7 +169,7 @@ func (ws *waiters) remove(ref InstanceRef, w *waiter) {
 	}
 }
 
-func (ws *waiters) removeAt(ref InstanceRef, i int) {
+func (ws *waiters) removeAt(ref api.InstanceRef, i int) {
 	all := ws.by[ref]
 	last := len(all) - 1
 	all[i] = all[last]

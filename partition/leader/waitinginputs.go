@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // An attempt that waits for a node keeps only a small input in memory. Any other is read from the
@@ -70,7 +71,7 @@ func (wa *waitingAttempts) worthReading(a *attempt) bool {
 
 // readInVain pauses the queue of a large attempt that was refused although a node seemed to have room: the node may
 // lack the memory. Otherwise each freed slot would make the loop read it again.
-func (wa *waitingAttempts) readInVain(a *attempt, task *ActivityTask) {
+func (wa *waitingAttempts) readInVain(a *attempt, task *contract.ActivityTask) {
 	if n := len(task.Input) + len(task.Progress); n > smallHistoryBytes && a.scheduled == nil {
 		wa.queueOf(a.id.Hub, a.row).pausedUntil = wa.uptime + time.Duration(n)*pausePerByte
 	}

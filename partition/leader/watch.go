@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -21,19 +22,19 @@ import (
 // and always gets to see the newest one, even if the leader changes. It may miss states between
 // two answers.
 //
-// Errors: [ErrNotFound] if there is no such instance, or no longer; [ErrOverloaded] if there are
+// Errors: [api.ErrNotFound] if there is no such instance, or no longer; [api.ErrOverloaded] if there are
 // too many watchers.
-func (l *Leader) Watch(ctx context.Context, req WatchRequest) (WatchAnswer, error) {
+func (l *Leader) Watch(ctx context.Context, req api.WatchRequest) (api.WatchAnswer, error) {
 	w, err := l.loop.readers.watchers.add(partition.NewAddress(l.loop.cfg.Partition, req.Instance.Hub, req.Instance.ID).Owner())
 	if err != nil {
-		return WatchAnswer{}, err
+		return api.WatchAnswer{}, err
 	}
 	defer l.loop.readers.watchers.remove(w)
 	// What this leadership has shown is in the applied state here, so it needs no read check.
 	foreign := req.Seen.Epoch != l.loop.epoch
 	if foreign {
 		if err := l.loop.readers.confirm(ctx); err != nil {
-			return WatchAnswer{}, err
+			return api.WatchAnswer{}, err
 		}
 	}
 	for {
@@ -45,9 +46,9 @@ func (l *Leader) Watch(ctx context.Context, req WatchRequest) (WatchAnswer, erro
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return WatchAnswer{}, ctx.Err()
+			return api.WatchAnswer{}, ctx.Err()
 		case <-l.loop.readers.ended:
-			return WatchAnswer{}, ErrNotLeading
+			return api.WatchAnswer{}, api.ErrNotLeading
 		}
 	}
 }
@@ -74,7 +75,7 @@ type watched struct {
 	mu     sync.Mutex // protects the fields below
 	isRead bool
 	readAt uint64 // the value of changes before it was read
-	last   WatchAnswer
+	last   api.WatchAnswer
 	run    history.ExecutionID // with which the instance in last was started
 	err    error
 }
@@ -85,7 +86,7 @@ func (ws *watchers) add(owner partition.Owner) (*watched, error) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if ws.count >= ws.limit {
-		return nil, ErrOverloaded
+		return nil, api.ErrOverloaded
 	}
 	ws.count++
 	w := ws.by[owner]
@@ -147,7 +148,7 @@ func (w *watched) nextChange() <-chan struct{} {
 // It reads the state if that has changed since the last read. It also reads it if afresh is set:
 // after a read check, because the last read may be older than that. The result is never older
 // than that of an earlier call.
-func (w *watched) get(l *loop, req WatchRequest, afresh bool) (WatchAnswer, <-chan struct{}, error) {
+func (w *watched) get(l *loop, req api.WatchRequest, afresh bool) (api.WatchAnswer, <-chan struct{}, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.watchers.mu.Lock()
@@ -155,14 +156,14 @@ func (w *watched) get(l *loop, req WatchRequest, afresh bool) (WatchAnswer, <-ch
 	w.watchers.mu.Unlock()
 	if afresh || !w.isRead || w.readAt != changes {
 		in, run, err := l.readers.readWatched(req.Instance)
-		w.isRead, w.readAt, w.last, w.run, w.err = true, changes, WatchAnswer{}, run, err
+		w.isRead, w.readAt, w.last, w.run, w.err = true, changes, api.WatchAnswer{}, run, err
 		if err == nil {
-			w.last = WatchAnswer{in, Seen{l.epoch, fingerprint(in)}}
+			w.last = api.WatchAnswer{Instance: in, Seen: api.Seen{Epoch: l.epoch, Sum: fingerprint(in)}}
 		}
 	}
 	if w.err == nil {
 		if err := req.Run.Check(w.run); err != nil {
-			return WatchAnswer{}, changed, err
+			return api.WatchAnswer{}, changed, err
 		}
 	}
 	return w.last, changed, w.err
@@ -170,8 +171,8 @@ func (w *watched) get(l *loop, req WatchRequest, afresh bool) (WatchAnswer, <-ch
 
 // readWatched reads what watchers are shown from the applied state, and with which execution the
 // instance was started.
-func (rd *readers) readWatched(ref InstanceRef) (in Instance, startedAs history.ExecutionID, err error) {
-	in, err = rd.readInstance(ref, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
+func (rd *readers) readWatched(ref api.InstanceRef) (in api.Instance, startedAs history.ExecutionID, err error) {
+	in, err = rd.readInstance(ref, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *api.Instance) error {
 		startedAs = rec.StartedAs()
 		hideNodes(in)
 		if err := addCustomStatus(s, addr, rec, in); err != nil {
@@ -184,7 +185,7 @@ func (rd *readers) readWatched(ref InstanceRef) (in Instance, startedAs history.
 
 // hideNodes removes from the causes what changes without an entry, and so without telling watchers:
 // whether a node runs an activity.
-func hideNodes(in *Instance) {
+func hideNodes(in *api.Instance) {
 	for i := range in.Causes {
 		switch c := &in.Causes[i]; c.State {
 		case history.ActivityRunning, history.ActivityQueued, history.ActivityLimited, history.ActivityHubLimited, history.ActivityBacksOff,
@@ -198,8 +199,8 @@ func hideNodes(in *Instance) {
 	}
 }
 
-// fingerprint returns a hash of what [WatchRequest] lists. It is never 0.
-func fingerprint(in Instance) uint64 {
+// fingerprint returns a hash of what [api.WatchRequest] lists. It is never 0.
+func fingerprint(in api.Instance) uint64 {
 	b := make([]byte, 0, 256+len(in.CustomStatus))
 	number := func(n int64) { b = binary.BigEndian.AppendUint64(b, uint64(n)) }
 	add := func(texts ...string) {

@@ -338,7 +338,7 @@ func (wl *workerLines) release(in *loadedInstance) error {
 func (wl *workerLines) ended(j *job) {
 	if q := j.queue; j.err == nil {
 		q.answered = true
-	} else if errors.Is(j.err, ErrUnbound) && contract.ReasonOf(j.err).Code.EndsWithWorker() {
+	} else if errors.Is(j.err, contract.ErrUnbound) && contract.ReasonOf(j.err).Code.EndsWithWorker() {
 		q.answered, q.reviewed = false, false
 	}
 	j.line.running--

@@ -9,7 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -47,7 +49,7 @@ func TestBacklogOfWorkersStopsNoOther(t *testing.T) {
 			for i := range backlog {
 				if name == "seq" {
 					s.startMany(fmt.Sprint(i), "seq:0", 1)
-				} else if err := s.leader.Signal(t.Context(), SignalRequest{Entity: ref(fmt.Sprint("@counter@", i)), Operation: "add:1"}); err != nil {
+				} else if err := s.leader.Signal(t.Context(), api.SignalRequest{Entity: ref(fmt.Sprint("@counter@", i)), Operation: "add:1"}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -62,10 +64,10 @@ func TestBacklogOfWorkersStopsNoOther(t *testing.T) {
 			time.Sleep(time.Second) // of simulated time, until the backlog has run
 			for i := range backlog {
 				if name == "seq" {
-					if in, err := s.leader.Status(t.Context(), StatusRequest{Instance: ref(fmt.Sprint(i, "-0"))}); err != nil || !in.Status.Ended() {
+					if in, err := s.leader.Status(t.Context(), api.StatusRequest{Instance: ref(fmt.Sprint(i, "-0"))}); err != nil || !in.Status.Ended() {
 						t.Fatalf("run %d is %v, %v", i, in.Status, err)
 					}
-				} else if e, err := s.leader.Entity(t.Context(), EntityStatusRequest{Entity: ref(fmt.Sprint("@counter@", i))}); err != nil || e.Backlog > 0 {
+				} else if e, err := s.leader.Entity(t.Context(), api.EntityStatusRequest{Entity: ref(fmt.Sprint("@counter@", i))}); err != nil || e.Backlog > 0 {
 					t.Fatalf("entity %d has a backlog of %d, %v", i, e.Backlog, err)
 				}
 			}
@@ -96,9 +98,9 @@ func TestBacklogOfWorkersKeepsNoParkedRunOut(t *testing.T) {
 				defer s.close()
 				s.limits, s.workers = Limits{Episodes: 2, Runnable: 32}, workers
 				var ended atomic.Int64
-				s.executor.instead = func(EpisodeRequest) (history.Episode, error) {
+				s.executor.instead = func(contract.EpisodeRequest) (history.Episode, error) {
 					if !workers.came.Load() {
-						return history.Episode{}, ErrUnbound
+						return history.Episode{}, contract.ErrUnbound
 					}
 					ended.Add(1)
 					return history.Episode{Decided: []history.Event{{Body: &history.ExecutionCompleted{Status: history.Completed}}}}, nil
@@ -140,9 +142,9 @@ func TestFirstAnswerOfAWorkerUnparksItsBacklog(t *testing.T) {
 			defer s.close()
 			s.limits, s.workers = Limits{Episodes: 2, Runnable: room, Instances: room}, workers
 			ran := make(chan history.InstanceID, 2*backlog)
-			s.executor.instead = func(req EpisodeRequest) (history.Episode, error) {
+			s.executor.instead = func(req contract.EpisodeRequest) (history.Episode, error) {
 				if !workers.came.Load() {
-					return history.Episode{}, reason.UnknownName.With().Mark(ErrUnbound)
+					return history.Episode{}, reason.UnknownName.With().Mark(contract.ErrUnbound)
 				}
 				ran <- req.Key.Instance
 				workers.full.Store(len(ran) == 2)
@@ -186,9 +188,9 @@ func TestUnparkingABacklogWaitsForTheLog(t *testing.T) {
 		defer s.close()
 		s.limits.EntryBytes, s.maxEntry, s.workers = 1<<10, 8<<10, workers
 		var ran atomic.Int64
-		s.executor.instead = func(EpisodeRequest) (history.Episode, error) {
+		s.executor.instead = func(contract.EpisodeRequest) (history.Episode, error) {
 			if !workers.came.Load() {
-				return history.Episode{}, reason.UnknownName.With().Mark(ErrUnbound)
+				return history.Episode{}, reason.UnknownName.With().Mark(contract.ErrUnbound)
 			}
 			workers.full.Store(ran.Add(1) == 2)
 			return history.Episode{Decided: []history.Event{{Body: &history.ExecutionCompleted{Status: history.Completed}}}}, nil

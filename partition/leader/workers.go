@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -54,11 +55,11 @@ func (ws *workerScan) retryPage() error { return ws.retryUpTo(ws.cfg.Limits.Epis
 
 func (ws *workerScan) retryUpTo(most int) error {
 	_, to := ws.keys()
-	var refs []InstanceRef
+	var refs []api.InstanceRef
 	next, err := ws.state.Page(ws.next, to, func(key, _ []byte) (bool, error) {
 		addr, p, err := partition.ParseParkedKey(bytes.Clone(key))
 		if err == nil && ws.cfg.Workers.Wants(workOf(addr, p.Name, p.Version)) && (addr.Hub == ws.hub || ws.hub == "" && !ws.lines.postpone(addr, p)) {
-			ref := InstanceRef{addr.Hub, addr.ID}
+			ref := api.InstanceRef{Hub: addr.Hub, ID: addr.ID}
 			if in := ws.instances.loaded[ref]; in == nil || !in.inLine || !in.wantsTurn {
 				refs = append(refs, ref)
 			}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -35,7 +36,7 @@ const (
 
 // Workload returns the work of the partition. Its cost does not depend on how much waits. If there are too many
 // names, the rest of a task hub has the empty name. If ctx ends while the loop is busy, it uses what the loop said
-// last. Error: [ErrNotLeading].
+// last. Error: [api.ErrNotLeading].
 func (l *Leader) Workload(ctx context.Context) (map[history.Work]Workload, error) {
 	rd := &l.loop.readers
 	rd.workload.mu.Lock()
@@ -98,7 +99,7 @@ func (wr *workloadReader) refresh(ctx context.Context, rd *readers) error {
 		wr.asked = nil
 	case <-ctx.Done():
 	case <-rd.ended:
-		return ErrNotLeading
+		return api.ErrNotLeading
 	}
 	return nil
 }

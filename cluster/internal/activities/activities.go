@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/stall"
@@ -41,9 +42,9 @@ type Config struct {
 	// done itself, because the runner holds its mutex; cancel may. Neither may block. returned is as in [Code].Start.
 	// Nil: there are no workers.
 	WorkerCapacity func(peer.NodeID, history.Work) int
-	TakeByWorker   func(task leader.ActivityTask, done func(result leader.ActivityResult, returned <-chan struct{})) (cancel func())
+	TakeByWorker   func(task contract.ActivityTask, done func(result contract.ActivityResult, returned <-chan struct{})) (cancel func())
 	// TimeLeftOnWorkers returns in how long such attempts time out; a timeout may begin late there. It may be nil.
-	TimeLeftOnWorkers func() map[leader.AttemptID]time.Duration
+	TimeLeftOnWorkers func() map[contract.AttemptID]time.Duration
 	// HasWorkers reports whether workers on a node may run activities of a task hub. Nil: there are no workers.
 	HasWorkers func(peer.NodeID, history.TaskHub) bool
 	// HadWorkers reports whether any node has workers of a task hub, or had them when it went. It may be nil.
@@ -58,7 +59,7 @@ type Config struct {
 	// HasWitnesses is set if other nodes know the slow attempts of such workers. Witnessed returns the matching ones
 	// that this node knows. It may be nil, and must not block.
 	HasWitnesses bool
-	Witnessed    func(match func(leader.AttemptID) bool) []local.Witnessed
+	Witnessed    func(match func(contract.AttemptID) bool) []local.Witnessed
 	// AfterRestart returns the task hubs in which such workers may have attempts that no node knows, and how long this
 	// node waits for them; 0 if it has not just restarted. It may be nil.
 	AfterRestart func() ([]history.TaskHub, time.Duration)
@@ -77,7 +78,7 @@ type Config struct {
 	PartitionOf func(history.Slot) uint32
 	// WatchAttempt is called when an attempt begins here or on a worker of this node. It returns what to call at its
 	// end. Both may be nil.
-	WatchAttempt func(*leader.ActivityTask) func(result leader.ActivityResult, returned <-chan struct{})
+	WatchAttempt func(*contract.ActivityTask) func(result contract.ActivityResult, returned <-chan struct{})
 	// Own are activities of the cluster itself. Nodes have spare room for them, so that they run when
 	// those of users fill all nodes.
 	Own []string
@@ -91,7 +92,7 @@ type Config struct {
 	// StopGrace is how long a stop of this node waits for attempts in Go, and WorkerStopGrace for those of workers.
 	StopGrace, WorkerStopGrace time.Duration
 	// Measure gets each attempt that has ended here. It may be nil.
-	Measure func(hub history.TaskHub, activity string, result leader.ActivityResult)
+	Measure func(hub history.TaskHub, activity string, result contract.ActivityResult)
 	// Isolated reports whether the reason why an attempt waits must not name other task hubs. It may be nil.
 	Isolated func() bool
 	// Stalls says when the node has just woken up, and must begin no attempt. It may be nil.
@@ -114,7 +115,7 @@ type Code interface {
 	// Start starts an attempt, and does not block. It calls ended when the function has returned, or sooner if
 	// ctx is done. Then returned is closed when the function has returned; otherwise it is nil. It calls beat
 	// with each heartbeat. Both are called from other goroutines.
-	Start(ctx context.Context, task leader.ActivityTask, beat func(progress history.Payload), ended func(_ leader.ActivityResult, returned <-chan struct{}))
+	Start(ctx context.Context, task contract.ActivityTask, beat func(progress history.Payload), ended func(_ contract.ActivityResult, returned <-chan struct{}))
 }
 
 // Leaders finds the leaders of partitions.

@@ -13,10 +13,10 @@ const minAskPause, maxAskPause = 250 * time.Millisecond, 4 * time.Second
 
 // AskToEnd is for [leader.Config].AskToEnd. It repeats the request until the attempt has ended: a message may be lost,
 // and a Go worker may be between two connections.
-func (d *Dispatcher) AskToEnd(id leader.AttemptID, reason string) {
+func (d *Dispatcher) AskToEnd(id contract.AttemptID, reason string) {
 	request := cancellation{Attempt: id, Reason: reason, Awaited: true}
 	if d.cancel(request) {
-		d.tellLeaders([]leader.AttemptID{id}, (*leader.Leader).AttemptsRefused)
+		d.tellLeaders([]contract.AttemptID{id}, (*leader.Leader).AttemptsRefused)
 		return
 	}
 	d.cfg.Tasks.Go(func() {
@@ -31,7 +31,7 @@ func (d *Dispatcher) AskToEnd(id leader.AttemptID, reason string) {
 	})
 }
 
-func (d *Dispatcher) awaitsResult(id leader.AttemptID) bool {
+func (d *Dispatcher) awaitsResult(id contract.AttemptID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a := d.attempts[id]

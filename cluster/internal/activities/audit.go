@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A node may die, or lose its connection, while it runs attempts. The dispatcher finds out
@@ -24,14 +24,14 @@ type surveyRequest struct {
 }
 
 type surveyAnswer struct {
-	Attempts []leader.AttemptID
+	Attempts []contract.AttemptID
 	// Over is true if the node has seen a higher epoch.
 	Over bool
 	// Lent are those of the attempts that workers run.
-	Lent []leader.AttemptID `msgpack:",omitempty"`
+	Lent []contract.AttemptID `msgpack:",omitempty"`
 	// InGo are those that Go workers run. Gone are the Go workers that have left any node lately.
-	InGo []leader.AttemptID `msgpack:",omitempty"`
-	Gone []goneWorker       `msgpack:",omitempty"`
+	InGo []contract.AttemptID `msgpack:",omitempty"`
+	Gone []goneWorker         `msgpack:",omitempty"`
 	// Witnessed are attempts on other nodes. Process is that of the node which answers.
 	Witnessed []local.Witnessed `msgpack:",omitempty"`
 	Process   uint64            `msgpack:",omitempty"`
@@ -72,7 +72,7 @@ func (d *Dispatcher) Audit(node peer.NodeID) {
 
 func (d *Dispatcher) auditOnce(node peer.NodeID) {
 	d.mu.Lock()
-	var ids []leader.AttemptID
+	var ids []contract.AttemptID
 	for id, a := range d.attempts {
 		if a.to == node && a.taken {
 			ids = append(ids, id)
@@ -85,7 +85,7 @@ func (d *Dispatcher) auditOnce(node peer.NodeID) {
 }
 
 // auditSome asks a node for some of its attempts. Those that it does not have are lost.
-func (d *Dispatcher) auditSome(node peer.NodeID, ids []leader.AttemptID) {
+func (d *Dispatcher) auditSome(node peer.NodeID, ids []contract.AttemptID) {
 	gone, err := d.askMissing(node, ids)
 	if err != nil {
 		gone = ids
@@ -102,7 +102,7 @@ func (d *Dispatcher) auditSome(node peer.NodeID, ids []leader.AttemptID) {
 }
 
 // askMissing asks a node which of its attempts it no longer has.
-func (d *Dispatcher) askMissing(node peer.NodeID, ids []leader.AttemptID) (gone []leader.AttemptID, err error) {
+func (d *Dispatcher) askMissing(node peer.NodeID, ids []contract.AttemptID) (gone []contract.AttemptID, err error) {
 	if node == d.cfg.Self {
 		return d.runner.missing(ids), nil
 	}
@@ -132,6 +132,6 @@ func (w *Runner) handleSurvey(_ context.Context, from peer.NodeID, req surveyReq
 	return w.answerSurvey(from, req.Partition, req.Epoch), nil
 }
 
-func (w *Runner) handleMissing(_ context.Context, _ peer.NodeID, ids []leader.AttemptID) ([]leader.AttemptID, error) {
+func (w *Runner) handleMissing(_ context.Context, _ peer.NodeID, ids []contract.AttemptID) ([]contract.AttemptID, error) {
 	return w.missing(ids), nil
 }

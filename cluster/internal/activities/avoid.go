@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -83,14 +84,14 @@ func (d *Dispatcher) lostContact(t *target) {
 
 // mustAnswerFirst reports whether the queue of a node is worth a question before it is sent. Call with mu held.
 func (t *target) mustAnswerFirst() bool {
-	return time.Since(t.answered) > freshAnswer && slices.ContainsFunc(t.queue, func(task leader.ActivityTask) bool {
+	return time.Since(t.answered) > freshAnswer && slices.ContainsFunc(t.queue, func(task contract.ActivityTask) bool {
 		return task.Options != nil && task.Options.AtMostOnce
 	})
 }
 
 // recall empties the queue of a node, and returns the attempts for [Dispatcher.tellRefused]. Call with mu held.
-func (d *Dispatcher) recall(t *target) (ids []leader.AttemptID) {
-	d.unqueue(t, func(id leader.AttemptID) bool {
+func (d *Dispatcher) recall(t *target) (ids []contract.AttemptID) {
+	d.unqueue(t, func(id contract.AttemptID) bool {
 		d.drop(id)
 		ids = append(ids, id)
 		return true
@@ -99,7 +100,7 @@ func (d *Dispatcher) recall(t *target) (ids []leader.AttemptID) {
 }
 
 // tellRefused tells leaders that attempts have certainly not begun.
-func (d *Dispatcher) tellRefused(ids []leader.AttemptID) {
+func (d *Dispatcher) tellRefused(ids []contract.AttemptID) {
 	d.tellLeaders(ids, (*leader.Leader).AttemptsRefused)
 }
 

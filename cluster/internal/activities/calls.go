@@ -7,15 +7,15 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The requests about activities between nodes; results are in results.go.
 var (
 	methodCancel  = rpc.Declare[cancellation, rpc.None]("activity/cancel", rpc.Msgpack)
 	methodSurvey  = rpc.Declare[surveyRequest, surveyAnswer]("activity/survey", rpc.Msgpack)
-	methodMissing = rpc.Declare[[]leader.AttemptID, []leader.AttemptID]("activity/missing", rpc.Msgpack)
+	methodMissing = rpc.Declare[[]contract.AttemptID, []contract.AttemptID]("activity/missing", rpc.Msgpack)
 	methodRoom    = rpc.Declare[string, rpc.None]("activity/room", rpc.Msgpack)
 )
 
@@ -63,7 +63,7 @@ func (c Config) insistAgain(ctx context.Context, to peer.NodeID, method peer.Met
 
 // cancellation says that an attempt should end, and why.
 type cancellation struct {
-	Attempt leader.AttemptID
+	Attempt contract.AttemptID
 	Reason  string
 	// Awaited is set if its result is still wanted.
 	Awaited bool `msgpack:",omitempty"`

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The runner takes over what a Go worker claims without asking anybody; leaders find it when they search. A claim is
@@ -25,7 +25,7 @@ import (
 const claimCheckPause = 5 * time.Second
 
 // Adopt is a [gateway.Adopter].
-func (w *Runner) Adopt(worker *history.Worker, tasks []leader.ActivityTask, lease gateway.Leaser) bool {
+func (w *Runner) Adopt(worker *history.Worker, tasks []contract.ActivityTask, lease gateway.Leaser) bool {
 	var adopted []*attempt
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -64,12 +64,12 @@ func (w *Runner) Adopt(worker *history.Worker, tasks []leader.ActivityTask, leas
 const maxClaimedBytes = 128 << 20
 
 // claimBytes estimates the memory that a claimed attempt takes in the runner and the gateway, without its result.
-func claimBytes(task *leader.ActivityTask) int {
+func claimBytes(task *contract.ActivityTask) int {
 	return 1024 + len(task.Name) + len(task.Attempt.Instance) + len(task.Attempt.Execution)
 }
 
 // scopeOfClaim is like goScopeOf, for a worker that is not in the index yet. Call with mu held.
-func (w *Runner) scopeOfClaim(worker *history.Worker, task *leader.ActivityTask) string {
+func (w *Runner) scopeOfClaim(worker *history.Worker, task *contract.ActivityTask) string {
 	if worker.Go.ActivityLimits[task.Name].PerCluster == (history.ActivityLimit{}) {
 		return w.goScopeOf(task)
 	}
@@ -108,7 +108,7 @@ func (a *attempt) isFalseClaim(epoch uint64) bool {
 }
 
 // falseClaims returns the attempts among some heartbeats for which isFalseClaim holds. Call with mu held.
-func (w *Runner) falseClaims(all []leader.Heartbeat, epoch uint64) (ids []leader.AttemptID) {
+func (w *Runner) falseClaims(all []contract.Heartbeat, epoch uint64) (ids []contract.AttemptID) {
 	for _, h := range all {
 		if a := w.attempts[h.Attempt]; a != nil && a.isFalseClaim(epoch) {
 			ids = append(ids, h.Attempt)

@@ -7,16 +7,16 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 func TestClaimsOfATaskHubLeaveRoomForOthers(t *testing.T) {
 	w := newRunner(Config{Ctx: t.Context(), Tasks: new(sync.WaitGroup), PartitionOf: func(history.Slot) uint32 { return 0 }})
-	taskOf := func(hub history.TaskHub) leader.ActivityTask {
-		return leader.ActivityTask{Attempt: leader.AttemptID{Hub: hub, Instance: "i"}, Name: "job", ForWorker: true, ForGoWorker: true}
+	taskOf := func(hub history.TaskHub) contract.ActivityTask {
+		return contract.ActivityTask{Attempt: contract.AttemptID{Hub: hub, Instance: "i"}, Name: "job", ForWorker: true, ForGoWorker: true}
 	}
 	wanted := func(hub history.TaskHub) (asked bool) {
-		w.Adopt(&history.Worker{Hub: hub}, []leader.ActivityTask{taskOf(hub)}, func(int, gateway.Hooks) (*gateway.Lease, time.Time) {
+		w.Adopt(&history.Worker{Hub: hub}, []contract.ActivityTask{taskOf(hub)}, func(int, gateway.Hooks) (*gateway.Lease, time.Time) {
 			asked = true
 			return nil, time.Time{}
 		})
@@ -30,7 +30,7 @@ func TestClaimsOfATaskHubLeaveRoomForOthers(t *testing.T) {
 	var last *attempt
 	for range maxLentResults {
 		last = &attempt{task: taskOf("a"), claimed: time.Now(), limits: [2]*allowance{{}, {}}}
-		w.ended(last, leader.ActivityResult{}, nil)
+		w.ended(last, contract.ActivityResult{}, nil)
 	}
 	if w.lent.full() {
 		t.Error("the results of claimed attempts fill the node")

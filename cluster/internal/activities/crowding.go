@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A runner that is not full still refuses an attempt if its activity has had its share of the slots or of the
@@ -35,13 +35,13 @@ type crowdedOut struct {
 // try again by themselves.
 const maxCrowdedOut = 256
 
-func userOf(task *leader.ActivityTask) slots.User {
+func userOf(task *contract.ActivityTask) slots.User {
 	return slots.User{Hub: task.Attempt.Hub, Activity: task.Name}
 }
 
 // crowds returns the verdict for an attempt that must leave the rest of the slots or of the memory to others, or 0.
 // Call with mu held.
-func (w *Runner) crowds(from peer.NodeID, task *leader.ActivityTask) verdict {
+func (w *Runner) crowds(from peer.NodeID, task *contract.ActivityTask) verdict {
 	if !task.ForWorker && w.cfg.spare(task.Name) > 0 {
 		return 0
 	}
@@ -83,7 +83,7 @@ func (w *Runner) tellCrowdedOut() {
 }
 
 // explain says who has what an attempt was refused. The reason is empty if the verdict is not about room.
-func (w *Runner) explain(v verdict, task *leader.ActivityTask) crowding {
+func (w *Runner) explain(v verdict, task *contract.ActivityTask) crowding {
 	c := crowding{User: userOf(task), Verdict: v}
 	w.mu.Lock()
 	defer w.mu.Unlock()

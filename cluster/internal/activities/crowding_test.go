@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -22,7 +23,7 @@ type hangingCode struct{ Code }
 
 func (hangingCode) Binds(string) bool                    { return true }
 func (hangingCode) Limits(string) reprise.ActivityLimits { return reprise.ActivityLimits{} }
-func (hangingCode) Start(context.Context, leader.ActivityTask, func(history.Payload), func(leader.ActivityResult, <-chan struct{})) {
+func (hangingCode) Start(context.Context, contract.ActivityTask, func(history.Payload), func(contract.ActivityResult, <-chan struct{})) {
 }
 
 // noLeaders is a node that leads nothing.
@@ -47,14 +48,14 @@ func newCrowdedNode(t *testing.T, capacity int, poolBytes int64) *crowdedNode {
 	return &crowdedNode{Runner: w, pool: pool}
 }
 
-func (n *crowdedNode) task(name string, inputBytes int) leader.ActivityTask {
+func (n *crowdedNode) task(name string, inputBytes int) contract.ActivityTask {
 	n.tasks++
-	return leader.ActivityTask{Attempt: attemptOf(n.tasks, 4), Name: name, Input: make(history.Payload, inputBytes)}
+	return contract.ActivityTask{Attempt: attemptOf(n.tasks, 4), Name: name, Input: make(history.Payload, inputBytes)}
 }
 
 // fill starts attempts until one is refused, and returns how many were taken.
 func (n *crowdedNode) fill(name string, inputBytes int) (taken int) {
-	for n.take("a", []leader.ActivityTask{n.task(name, inputBytes)})[0] == verdictTaken {
+	for n.take("a", []contract.ActivityTask{n.task(name, inputBytes)})[0] == verdictTaken {
 		taken++
 	}
 	return taken
@@ -62,7 +63,7 @@ func (n *crowdedNode) fill(name string, inputBytes int) (taken int) {
 
 func (n *crowdedNode) endAll(resultBytes int) {
 	for _, a := range n.attempts {
-		n.ended(a, leader.ActivityResult{Result: make(history.Payload, resultBytes)}, nil)
+		n.ended(a, contract.ActivityResult{Result: make(history.Payload, resultBytes)}, nil)
 	}
 }
 
@@ -101,7 +102,7 @@ func TestSharesOfTheMemory(t *testing.T) {
 
 func TestRoomIsReservedForLargeResults(t *testing.T) {
 	n := newCrowdedNode(t, 128, 1000<<10)
-	n.take("a", []leader.ActivityTask{n.task("download", 1)})
+	n.take("a", []contract.ActivityTask{n.task("download", 1)})
 	n.endAll(100 << 10)
 	n.recordAll()
 	if taken := n.fill("download", 1); taken != 7 {
@@ -113,7 +114,7 @@ func TestAnswerHasTheExactVerdictsApart(t *testing.T) {
 	n := newCrowdedNode(t, 16, 1<<20)
 	n.fill("hang", 0)
 	n.fill("large", 2<<20)
-	tasks := []leader.ActivityTask{n.task("hang", 0), n.task("other", 2<<20), n.task("hang", 0)}
+	tasks := []contract.ActivityTask{n.task("hang", 0), n.task("other", 2<<20), n.task("hang", 0)}
 	body, err := encodeRun(tasks, runStamp{From: 1, Number: 1})
 	if err == nil {
 		body, err = n.handleRun(t.Context(), "b", body)
@@ -134,11 +135,11 @@ func TestDispatcherKeepsTheReserveBeforeTheNodeAnswers(t *testing.T) {
 	d.SetTarget("b", Offer{Activities: []string{"hang", "quick"}, Capacity: 64})
 	d.targets["b"].sending = true // the attempts stay in the queue
 	taken := int32(0)
-	for d.Dispatch(leader.ActivityTask{Attempt: attemptOf(taken, 4), Name: "hang"}) {
+	for d.Dispatch(contract.ActivityTask{Attempt: attemptOf(taken, 4), Name: "hang"}) {
 		taken++
 		d.Nudge()
 	}
-	if taken != 56 || !d.Dispatch(leader.ActivityTask{Attempt: attemptOf(taken, 4), Name: "quick"}) {
+	if taken != 56 || !d.Dispatch(contract.ActivityTask{Attempt: attemptOf(taken, 4), Name: "quick"}) {
 		t.Errorf("after %d attempts that hang, there is no room for another activity", taken)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -32,7 +33,7 @@ type Dispatcher struct {
 	mu           sync.Mutex // guards all below
 	targets      map[peer.NodeID]*target
 	drained      []peer.NodeID // also those that are no targets yet
-	attempts     map[leader.AttemptID]*dispatched
+	attempts     map[contract.AttemptID]*dispatched
 	durations    durations
 	processors   int                  // GOMAXPROCS as of the last nudge: asking for it takes the lock of Go's scheduler
 	sendingBytes int                  // of the large inputs on their way to other nodes
@@ -75,8 +76,8 @@ var _ leader.Dispatcher = (*Dispatcher)(nil)
 func newDispatcher(cfg Config) *Dispatcher {
 	d := &Dispatcher{
 		cfg: cfg, durations: make(durations), processors: runtime.GOMAXPROCS(0), losses: nodeLosses{own: time.Now()},
-		targets: make(map[peer.NodeID]*target), attempts: make(map[leader.AttemptID]*dispatched), audits: make(map[peer.NodeID]bool),
-		searches: searches{all: make(map[leader.AttemptID]*search), wake: make(chan struct{}, 1)}, once: make(onceWindows),
+		targets: make(map[peer.NodeID]*target), attempts: make(map[contract.AttemptID]*dispatched), audits: make(map[peer.NodeID]bool),
+		searches: searches{all: make(map[contract.AttemptID]*search), wake: make(chan struct{}, 1)}, once: make(onceWindows),
 	}
 	d.Whereabouts = Whereabouts{cfg: &d.cfg, healthy: d.isHealthy, changed: d.searches.wake}
 	d.Functions = FunctionTracer{cfg: &d.cfg, dispatcher: d}
@@ -85,7 +86,7 @@ func newDispatcher(cfg Config) *Dispatcher {
 }
 
 // Dispatch implements [leader.Dispatcher].
-func (d *Dispatcher) Dispatch(task leader.ActivityTask) bool {
+func (d *Dispatcher) Dispatch(task contract.ActivityTask) bool {
 	for {
 		if taken, again := d.dispatch(task); !again {
 			return taken
@@ -95,7 +96,7 @@ func (d *Dispatcher) Dispatch(task leader.ActivityTask) bool {
 
 // dispatch gives an attempt to a node. again is true if the chosen node has no room for this
 // attempt: another node may take it.
-func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
+func (d *Dispatcher) dispatch(task contract.ActivityTask) (taken, again bool) {
 	m := d.demandOf(userOf(&task), task.Options)
 	d.mu.Lock()
 	t := d.place(&task, &m)
@@ -130,7 +131,7 @@ func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 	a.taken = true
 	wasLimited := len(t.limited) > 0 || len(t.holds)+len(t.goHolds) > 0 || t.full || len(d.once) > 0
 	d.mu.Unlock()
-	if v := d.runner.take(d.cfg.Self, []leader.ActivityTask{task})[0]; v != verdictTaken {
+	if v := d.runner.take(d.cfg.Self, []contract.ActivityTask{task})[0]; v != verdictTaken {
 		c := d.runner.explain(v, &task)
 		d.mu.Lock()
 		d.drop(task.Attempt)
@@ -154,7 +155,7 @@ func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 }
 
 // drop forgets an attempt. Call with mu held.
-func (d *Dispatcher) drop(id leader.AttemptID) {
+func (d *Dispatcher) drop(id contract.AttemptID) {
 	a := d.attempts[id]
 	if a == nil {
 		return
@@ -185,7 +186,7 @@ func (t *target) count(a *dispatched, n int) {
 }
 
 // finished notes that the result of an attempt has arrived.
-func (d *Dispatcher) finished(id leader.AttemptID, took time.Duration) {
+func (d *Dispatcher) finished(id contract.AttemptID, took time.Duration) {
 	d.mu.Lock()
 	if a := d.attempts[id]; a != nil {
 		d.durations.note(a.work.Name, took)
@@ -206,7 +207,7 @@ func (d *Dispatcher) finished(id leader.AttemptID, took time.Duration) {
 }
 
 // recorded notes that the result of an attempt is recorded, or not wanted.
-func (d *Dispatcher) recorded(id leader.AttemptID) {
+func (d *Dispatcher) recorded(id contract.AttemptID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.drop(id)
@@ -222,13 +223,13 @@ func (d *Dispatcher) ForgetPartition(partition uint32) {
 		}
 	}
 	for _, t := range d.targets {
-		d.unqueue(t, func(id leader.AttemptID) bool { return id.Partition == partition })
+		d.unqueue(t, func(id contract.AttemptID) bool { return id.Partition == partition })
 	}
 }
 
 // tellLeaders tells the leaders on this node what happened to attempts.
-func (d *Dispatcher) tellLeaders(ids []leader.AttemptID, tell func(*leader.Leader, []leader.AttemptID)) {
-	by := make(map[uint32][]leader.AttemptID)
+func (d *Dispatcher) tellLeaders(ids []contract.AttemptID, tell func(*leader.Leader, []contract.AttemptID)) {
+	by := make(map[uint32][]contract.AttemptID)
 	for _, id := range ids {
 		by[id.Partition] = append(by[id.Partition], id)
 	}
@@ -239,12 +240,12 @@ func (d *Dispatcher) tellLeaders(ids []leader.AttemptID, tell func(*leader.Leade
 	}
 }
 
-func (d *Dispatcher) tellLost(node peer.NodeID, lost []leader.AttemptID) {
-	d.tellLeaders(lost, func(l *leader.Leader, ids []leader.AttemptID) { l.AttemptsLost(string(node), ids) })
+func (d *Dispatcher) tellLost(node peer.NodeID, lost []contract.AttemptID) {
+	d.tellLeaders(lost, func(l *leader.Leader, ids []contract.AttemptID) { l.AttemptsLost(string(node), ids) })
 }
 
 // Cancel implements [leader.Dispatcher].
-func (d *Dispatcher) Cancel(id leader.AttemptID, reason string) {
+func (d *Dispatcher) Cancel(id contract.AttemptID, reason string) {
 	d.cancel(cancellation{Attempt: id, Reason: reason})
 }
 
@@ -259,7 +260,7 @@ func (d *Dispatcher) cancel(c cancellation) (queued bool) {
 	}
 	to, claimable := a.to, a.claimable
 	if t := d.targets[to]; t != nil && !a.taken {
-		queued = d.unqueue(t, func(other leader.AttemptID) bool { return other == id })
+		queued = d.unqueue(t, func(other contract.AttemptID) bool { return other == id })
 	}
 	switch {
 	case queued:
@@ -288,7 +289,7 @@ func (d *Dispatcher) stop(node peer.NodeID, c cancellation) {
 }
 
 // Survey implements [leader.Dispatcher].
-func (d *Dispatcher) Survey(ctx context.Context, partition uint32, epoch uint64) []leader.AttemptID {
+func (d *Dispatcher) Survey(ctx context.Context, partition uint32, epoch uint64) []contract.AttemptID {
 	ctx, cancel := context.WithTimeout(ctx, surveyPatience)
 	defer cancel()
 	var mu sync.Mutex
@@ -305,7 +306,7 @@ func (d *Dispatcher) Survey(ctx context.Context, partition uint32, epoch uint64)
 	}
 	wg.Wait()
 	d.restart.Store(restartGraceOf(answers))
-	var all []leader.AttemptID
+	var all []contract.AttemptID
 	var witnessed []local.Witnessed
 	var answered []uint64
 	for _, found := range answers {
@@ -315,7 +316,7 @@ func (d *Dispatcher) Survey(ctx context.Context, partition uint32, epoch uint64)
 }
 
 // adopt notes attempts that a node runs for an earlier leader, unless they are known.
-func (d *Dispatcher) adopt(node peer.NodeID, ids []leader.AttemptID, forWorker bool) {
+func (d *Dispatcher) adopt(node peer.NodeID, ids []contract.AttemptID, forWorker bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, id := range ids {

@@ -7,12 +7,12 @@ import (
 	"testing/synctest"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func attemptOf(task int32, epoch uint64) leader.AttemptID {
-	return leader.AttemptID{
+func attemptOf(task int32, epoch uint64) contract.AttemptID {
+	return contract.AttemptID{
 		Partition: 1, Hub: history.DefaultTaskHub, Instance: "a", Execution: "x", TaskID: task,
 		Fence: history.Fence{Epoch: epoch, N: uint64(task)},
 	}
@@ -30,7 +30,7 @@ func (d *Dispatcher) room(node peer.NodeID) (counted, known int) {
 func TestAdoptedAttemptsGiveTheirRoomBack(t *testing.T) {
 	id := attemptOf(1, 4)
 	steps := map[string]func(*Dispatcher){
-		"adopt":    func(d *Dispatcher) { d.adopt("b", []leader.AttemptID{id}, false) },
+		"adopt":    func(d *Dispatcher) { d.adopt("b", []contract.AttemptID{id}, false) },
 		"finished": func(d *Dispatcher) { d.finished(id, 0) },
 		"recorded": func(d *Dispatcher) { d.recorded(id) },
 	}
@@ -56,7 +56,7 @@ func TestAdoptedAttemptsGiveTheirRoomBack(t *testing.T) {
 func TestUnrecordedResultsAreLostWithTheirNode(t *testing.T) {
 	d := newDispatcher(Config{Self: "a"})
 	d.targets["b"] = newTarget("b")
-	d.adopt("b", []leader.AttemptID{attemptOf(1, 4)}, false)
+	d.adopt("b", []contract.AttemptID{attemptOf(1, 4)}, false)
 	d.finished(attemptOf(1, 4), 0)
 	if counted, known := d.room("b"); counted != 0 || known != 1 {
 		t.Errorf("%d counted, %d known", counted, known)
@@ -67,8 +67,8 @@ func TestUnrecordedResultsAreLostWithTheirNode(t *testing.T) {
 func TestSurveyTellsEarlierReigns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, w := New(Config{Self: "a", Ctx: context.Background()})
-		for _, id := range []leader.AttemptID{attemptOf(1, 4), attemptOf(2, 5)} {
-			w.attempts[id] = &attempt{task: leader.ActivityTask{Attempt: id}}
+		for _, id := range []contract.AttemptID{attemptOf(1, 4), attemptOf(2, 5)} {
+			w.attempts[id] = &attempt{task: contract.ActivityTask{Attempt: id}}
 		}
 		ids, ok := w.survey("b", 1, 5)
 		if !ok || len(ids) != 1 || ids[0] != attemptOf(1, 4) {
@@ -87,9 +87,9 @@ func TestCancelOnTheWay(t *testing.T) {
 	d.attempts[id] = &dispatched{to: "a"}
 	d.Cancel(id, "enough") // nobody knows the attempt there
 	ctx, cancel := context.WithCancelCause(context.Background())
-	task := leader.ActivityTask{Attempt: id}
+	task := contract.ActivityTask{Attempt: id}
 	w.attempts[id] = &attempt{task: task, cancel: cancel}
-	d.settle(to, []leader.ActivityTask{task}, runAnswer{Verdicts: []verdict{verdictTaken}}, true)
+	d.settle(to, []contract.ActivityTask{task}, runAnswer{Verdicts: []verdict{verdictTaken}}, true)
 	if cause := context.Cause(ctx); cause == nil || !strings.Contains(cause.Error(), "enough") {
 		t.Errorf("the attempt runs on, with the cause %v", cause)
 	}

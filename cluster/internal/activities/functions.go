@@ -6,13 +6,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-var methodTraces = rpc.Declare[[]leader.AttemptID, []trace]("activity/traces", rpc.Msgpack)
+var methodTraces = rpc.Declare[[]contract.AttemptID, []trace]("activity/traces", rpc.Msgpack)
 
 const functionsPatience = 2 * time.Second
 
@@ -27,11 +29,11 @@ type trace struct {
 type FunctionTracer struct {
 	cfg        *Config
 	dispatcher *Dispatcher
-	turns      sync.Map // has a *leader.AttemptID for each open call of TurnRunsOn
+	turns      sync.Map // has a *contract.AttemptID for each open call of TurnRunsOn
 }
 
 // TraceFunctions is for [leader.Config].TraceFunctions.
-func (ft *FunctionTracer) TraceFunctions(ids []leader.AttemptID, done func([]leader.FunctionTrace)) {
+func (ft *FunctionTracer) TraceFunctions(ids []contract.AttemptID, done func([]leader.FunctionTrace)) {
 	ft.cfg.Tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(ft.cfg.Ctx, functionsPatience)
 		defer cancel()
@@ -75,13 +77,13 @@ func noteSilence(t *leader.FunctionTrace, at time.Time) {
 }
 
 // TurnRunsOn is that of a [leader.Config].
-func (ft *FunctionTracer) TurnRunsOn(ref leader.InstanceRef) (returned func()) {
-	id := &leader.AttemptID{Hub: ref.Hub, Instance: ref.ID, TaskID: history.NoID}
+func (ft *FunctionTracer) TurnRunsOn(ref api.InstanceRef) (returned func()) {
+	id := &contract.AttemptID{Hub: ref.Hub, Instance: ref.ID, TaskID: history.NoID}
 	ft.turns.Store(id, nil)
 	return func() { ft.turns.Delete(id) }
 }
 
-func (ft *FunctionTracer) handleTraces(_ context.Context, _ peer.NodeID, ids []leader.AttemptID) ([]trace, error) {
+func (ft *FunctionTracer) handleTraces(_ context.Context, _ peer.NodeID, ids []contract.AttemptID) ([]trace, error) {
 	here, answer := ft.tracesHere(ids), make([]trace, len(ids))
 	now := time.Now()
 	for i, t := range here {
@@ -94,7 +96,7 @@ func (ft *FunctionTracer) handleTraces(_ context.Context, _ peer.NodeID, ids []l
 
 // tracesHere returns what this node knows of functions, and of workers that have gone silent. It looks for the
 // functions first, because a silence is noted before its functions are forgotten.
-func (ft *FunctionTracer) tracesHere(ids []leader.AttemptID) []leader.FunctionTrace {
+func (ft *FunctionTracer) tracesHere(ids []contract.AttemptID) []leader.FunctionTrace {
 	runs, traces := ft.withUntracked(ids, ft.functionsHere(ids)), make([]leader.FunctionTrace, len(ids))
 	losses, missed := ft.dispatcher.currentLosses(), ft.dispatcher.Whereabouts.lastMissed()
 	for i, id := range ids {
@@ -118,21 +120,21 @@ func (ft *FunctionTracer) tracesHere(ids []leader.AttemptID) []leader.FunctionTr
 
 // functionsHere says for each activity whether this node or one of its workers runs a function of it. An attempt that
 // this node has dispatched counts, too: it may be on its way.
-func (ft *FunctionTracer) functionsHere(ids []leader.AttemptID) []bool {
-	found := make(map[leader.AttemptID]bool, len(ids))
+func (ft *FunctionTracer) functionsHere(ids []contract.AttemptID) []bool {
+	found := make(map[contract.AttemptID]bool, len(ids))
 	for _, id := range ids {
 		found[id] = false
 	}
-	note := func(id leader.AttemptID) {
+	note := func(id contract.AttemptID) {
 		for _, task := range [...]int32{id.TaskID, history.NoID} {
-			key := leader.AttemptID{Hub: id.Hub, Instance: id.Instance, TaskID: task}
+			key := contract.AttemptID{Hub: id.Hub, Instance: id.Instance, TaskID: task}
 			if _, asked := found[key]; asked {
 				found[key] = true
 			}
 		}
 	}
 	for id := range ft.turns.Range {
-		note(*id.(*leader.AttemptID))
+		note(*id.(*contract.AttemptID))
 	}
 	d := ft.dispatcher
 	d.mu.Lock()
@@ -193,7 +195,7 @@ func (d *Dispatcher) currentLosses() nodeLosses {
 }
 
 // withUntracked sets runs for the activities whose functions may have outlived a node within the last grace.
-func (ft *FunctionTracer) withUntracked(ids []leader.AttemptID, runs []bool) []bool {
+func (ft *FunctionTracer) withUntracked(ids []contract.AttemptID, runs []bool) []bool {
 	losses := ft.dispatcher.currentLosses()
 	if time.Since(losses.own) < history.QueueGrace {
 		for i, id := range ids {

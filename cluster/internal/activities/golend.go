@@ -3,12 +3,12 @@ package activities
 import (
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // lendInGo passes an attempt on to a Go worker. Call with mu held.
-func (w *Runner) lendInGo(from peer.NodeID, p *workPartition, task leader.ActivityTask) verdict {
+func (w *Runner) lendInGo(from peer.NodeID, p *workPartition, task contract.ActivityTask) verdict {
 	if w.refusesAll() || w.cfg.Gateway == nil || w.lent.full() {
 		return verdictNoWorker // the dispatcher tries again by itself
 	}
@@ -50,7 +50,7 @@ func (w *Runner) beginInGo(p *workPartition, a *attempt, lease *gateway.Lease) {
 func (w *Runner) goHooks(a *attempt) gateway.Hooks {
 	return gateway.Hooks{
 		Beat: func(progress history.Payload) { w.beat(a, progress) },
-		Ended: func(result leader.ActivityResult, returned <-chan struct{}) {
+		Ended: func(result contract.ActivityResult, returned <-chan struct{}) {
 			w.mu.Lock()
 			if result.Lost && result.Progress == nil {
 				result.Progress = a.heart.progress

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The gateway keeps to the limits of each Go worker. A limit per cluster is divided among the nodes that have such
@@ -63,7 +63,7 @@ func isSlower(a, b history.ActivityLimit) bool {
 }
 
 // goScopeOf returns the scope in whose limits an attempt of a Go worker counts. Call with mu held.
-func (w *Runner) goScopeOf(task *leader.ActivityTask) string {
+func (w *Runner) goScopeOf(task *contract.ActivityTask) string {
 	scopes := w.dispatcher.inGo.Load().scopes
 	if scopes[task.Name] == nil || scopes[scopeInHub(userOf(task))] == nil {
 		return workersScope
@@ -72,7 +72,7 @@ func (w *Runner) goScopeOf(task *leader.ActivityTask) string {
 }
 
 // limitedScopeOf is goScopeOf if workers state a limit per cluster. Call with mu held.
-func (w *Runner) limitedScopeOf(task *leader.ActivityTask) string {
+func (w *Runner) limitedScopeOf(task *contract.ActivityTask) string {
 	d := w.dispatcher
 	m := d.demandOf(userOf(task), nil)
 	d.mu.Lock()

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -168,7 +169,7 @@ func (t *target) goRoom(group goGroup, work goWork, capacity int, now time.Time)
 
 // place chooses the node for an attempt, and notes in the task who is to run it there. It returns nil if none has
 // room. Call with mu held.
-func (d *Dispatcher) place(task *leader.ActivityTask, m *demand) (t *target) {
+func (d *Dispatcher) place(task *contract.ActivityTask, m *demand) (t *target) {
 	if m.group != nil || task.Unread && d.boundInGo(m) {
 		t, task.ForGoWorker = d.chooseInGo(m, task)
 		task.ForWorker = task.ForGoWorker
@@ -189,7 +190,7 @@ func (d *Dispatcher) place(task *leader.ActivityTask, m *demand) (t *target) {
 //
 // A worker that fails at once is always idle. So a retry does not prefer near ones, and after an unread input, all with
 // room have the same chance. Call with mu held.
-func (d *Dispatcher) chooseInGo(m *demand, task *leader.ActivityTask) (_ *target, workers bool) {
+func (d *Dispatcher) chooseInGo(m *demand, task *contract.ActivityTask) (_ *target, workers bool) {
 	work, now, least, nearest := goWorkOf(m.User, m.options), time.Now(), 0.0, nearby.Far
 	busyPart := busyPartOfSlots
 	if d.durations.below(task.Name, shortOnWorker) {

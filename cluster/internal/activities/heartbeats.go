@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -30,13 +31,13 @@ type heart struct {
 // heartbeatsMessage tells a leader which attempts are alive.
 type heartbeatsMessage struct {
 	Partition uint32
-	All       []leader.Heartbeat
+	All       []contract.Heartbeat
 }
 
 // heartbeatsAnswer says which of them are not wanted any more.
 type heartbeatsAnswer struct {
 	Epoch    uint64 // of the leader that answers
-	Unwanted []leader.AttemptID
+	Unwanted []contract.AttemptID
 }
 
 // beat notes a heartbeat of an attempt.
@@ -79,11 +80,11 @@ func (w *Runner) tellHeartbeats(ctx context.Context) {
 
 // dueHeartbeats takes the heartbeats that are due, one message for each partition, and returns
 // when there may be more.
-func (w *Runner) dueHeartbeats(now time.Time) (due map[uint32][]leader.Heartbeat, next time.Duration) {
+func (w *Runner) dueHeartbeats(now time.Time) (due map[uint32][]contract.Heartbeat, next time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next = longestRest
-	due = make(map[uint32][]leader.Heartbeat)
+	due = make(map[uint32][]contract.Heartbeat)
 	bytes := make(map[uint32]int)
 	for id, a := range w.beating {
 		p := w.partitions[id.Partition]
@@ -92,7 +93,7 @@ func (w *Runner) dueHeartbeats(now time.Time) (due map[uint32][]leader.Heartbeat
 		case a.heart.next.After(now):
 			next = min(next, a.heart.next.Sub(now))
 		case len(due[id.Partition]) < resultBatch && bytes[id.Partition] < resultBatchBytes:
-			due[id.Partition] = append(due[id.Partition], leader.Heartbeat{Attempt: id, Progress: a.heart.progress})
+			due[id.Partition] = append(due[id.Partition], contract.Heartbeat{Attempt: id, Progress: a.heart.progress})
 			bytes[id.Partition] += len(a.heart.progress)
 			a.heart.next = now.Add(heartbeatEvery)
 			a.heart.progress = nil
@@ -109,7 +110,7 @@ func (w *Runner) dueHeartbeats(now time.Time) (due map[uint32][]leader.Heartbeat
 
 // sendHeartbeats sends heartbeats to a leader. It keeps progress that the leader did not save,
 // unless there is newer progress.
-func (w *Runner) sendHeartbeats(partition uint32, all []leader.Heartbeat) {
+func (w *Runner) sendHeartbeats(partition uint32, all []contract.Heartbeat) {
 	answer, err := w.askHeartbeats(partition, all)
 	w.mu.Lock()
 	p := w.partitions[partition]
@@ -135,7 +136,7 @@ func (w *Runner) sendHeartbeats(partition uint32, all []leader.Heartbeat) {
 	chans.Signal(w.beats)
 }
 
-func (w *Runner) askHeartbeats(partition uint32, all []leader.Heartbeat) (answer heartbeatsAnswer, err error) {
+func (w *Runner) askHeartbeats(partition uint32, all []contract.Heartbeat) (answer heartbeatsAnswer, err error) {
 	ctx, cancel := context.WithTimeout(w.cfg.Ctx, resultPatience)
 	defer cancel()
 	if l, epoch := w.cfg.Leaders.Here(partition); l != nil {
@@ -156,13 +157,13 @@ func (w *Runner) askHeartbeats(partition uint32, all []leader.Heartbeat) (answer
 }
 
 // askLeader passes heartbeats to a leader on this node and waits for its answer.
-func askLeader(ctx context.Context, l *leader.Leader, all []leader.Heartbeat) ([]leader.AttemptID, error) {
+func askLeader(ctx context.Context, l *leader.Leader, all []contract.Heartbeat) ([]contract.AttemptID, error) {
 	type said struct {
-		unwanted []leader.AttemptID
+		unwanted []contract.AttemptID
 		err      error
 	}
 	answered := make(chan said, 1)
-	l.Heartbeats(all, func(unwanted []leader.AttemptID, err error) { answered <- said{unwanted, err} })
+	l.Heartbeats(all, func(unwanted []contract.AttemptID, err error) { answered <- said{unwanted, err} })
 	select {
 	case s := <-answered:
 		return s.unwanted, s.err

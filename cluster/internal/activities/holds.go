@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // hold keeps the attempts of one activity and task hub away from a node that has no room for them. It explains
@@ -121,7 +121,7 @@ const maxSendingBytes = 2 << 20
 
 // maySend reports whether an attempt may join the queue for another node. If not, its activity is held until a
 // large input has arrived somewhere. Call with mu held.
-func (d *Dispatcher) maySend(t *target, task *leader.ActivityTask) bool {
+func (d *Dispatcher) maySend(t *target, task *contract.ActivityTask) bool {
 	bytes, pool := taskBytes(task), d.cfg.Memory.Attempts
 	if bytes <= smallBytes || d.sendingBytes == 0 {
 		return true
@@ -134,7 +134,7 @@ func (d *Dispatcher) maySend(t *target, task *leader.ActivityTask) bool {
 }
 
 // countSending counts an input that joins (1) or has left (-1) the way to a node. Call with mu held.
-func (d *Dispatcher) countSending(t *target, task *leader.ActivityTask, sign int) {
+func (d *Dispatcher) countSending(t *target, task *contract.ActivityTask, sign int) {
 	bytes := taskBytes(task)
 	d.cfg.Memory.Attempts.Add(int64(sign * bytes))
 	if bytes <= smallBytes {
@@ -151,9 +151,9 @@ func (d *Dispatcher) countSending(t *target, task *leader.ActivityTask, sign int
 }
 
 // unqueue removes attempts from the queue for a node, and reports whether there were any. Call with mu held.
-func (d *Dispatcher) unqueue(t *target, match func(leader.AttemptID) bool) bool {
+func (d *Dispatcher) unqueue(t *target, match func(contract.AttemptID) bool) bool {
 	before := len(t.queue)
-	t.queue = slices.DeleteFunc(t.queue, func(task leader.ActivityTask) bool {
+	t.queue = slices.DeleteFunc(t.queue, func(task contract.ActivityTask) bool {
 		if !match(task.Attempt) {
 			return false
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A limit holds for a scope: an activity, by its name, or all activities of a task hub.
@@ -104,7 +104,7 @@ func (w *Runner) allowance(scope string) *allowance {
 }
 
 // count counts a function that begins (1) or has returned (-1).
-func (g *allowance) count(task *leader.ActivityTask, n int) {
+func (g *allowance) count(task *contract.ActivityTask, n int) {
 	if g.running += n; task.ForGoWorker {
 		g.inGoWorkers += n
 	}
@@ -120,7 +120,7 @@ func (g *allowance) sharedByCluster() bool {
 
 // admit decides whether another attempt may begin, and returns the limits in which it counts from now on.
 // If it must not begin, refusal says why, and the node that asked is told when it may. Call with mu held.
-func (w *Runner) admit(activity string, task *leader.ActivityTask, from peer.NodeID) (limits [2]*allowance, refusal verdict) {
+func (w *Runner) admit(activity string, task *contract.ActivityTask, from peer.NodeID) (limits [2]*allowance, refusal verdict) {
 	limits = [2]*allowance{w.allowance(activity), w.allowance(hubScope(task.Attempt.Hub))}
 	switch {
 	case !w.hasRoom(limits[0], task, from):
@@ -145,7 +145,7 @@ func (w *Runner) admit(activity string, task *leader.ActivityTask, from peer.Nod
 
 // hasRoom reports whether the limits of a scope allow another attempt. If not, the node that asked is told
 // when they do. Call with mu held.
-func (w *Runner) hasRoom(g *allowance, task *leader.ActivityTask, from peer.NodeID) bool {
+func (w *Runner) hasRoom(g *allowance, task *contract.ActivityTask, from peer.NodeID) bool {
 	l, now := g.limits, time.Now()
 	if g.used = now; task.ForGoWorker {
 		l.AtOnce, l.Rate = 0, reprise.Rate{} // each worker has its own

@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A share is of no use on a node that cannot run the waiting attempts: it lacks their labels, their code or their
@@ -103,7 +103,7 @@ func (g *allowance) turnIsOver(now time.Time) bool {
 }
 
 // noteShortage notes that the share of this node was too small for an attempt. Call with mu held.
-func (w *Runner) noteShortage(g *allowance, task *leader.ActivityTask, now time.Time) {
+func (w *Runner) noteShortage(g *allowance, task *contract.ActivityTask, now time.Time) {
 	for _, node := range w.dispatcher.unfitFor(task) {
 		if g.useless == nil {
 			g.useless = make(map[peer.NodeID]time.Time)
@@ -116,7 +116,7 @@ func (w *Runner) noteShortage(g *allowance, task *leader.ActivityTask, now time.
 }
 
 // unfitFor returns the other nodes that cannot run an attempt, whatever room they have.
-func (d *Dispatcher) unfitFor(task *leader.ActivityTask) (unfit []peer.NodeID) {
+func (d *Dispatcher) unfitFor(task *contract.ActivityTask) (unfit []peer.NodeID) {
 	m := d.demandOf(userOf(task), task.Options)
 	d.mu.Lock()
 	defer d.mu.Unlock()

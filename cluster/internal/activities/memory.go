@@ -5,9 +5,9 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // smallBytes is the size up to which an attempt or a result never waits for memory. The number of slots bounds these.
@@ -41,14 +41,14 @@ func newAttemptMemory(pool *memory.Pool) attemptMemory {
 	return attemptMemory{pool: pool, large: make(map[slots.User]int), results: make(map[string]int)}
 }
 
-func taskBytes(task *leader.ActivityTask) int { return len(task.Input) + len(task.Progress) }
+func taskBytes(task *contract.ActivityTask) int { return len(task.Input) + len(task.Progress) }
 
-func resultBytes(r *leader.ActivityResult) int {
+func resultBytes(r *contract.ActivityResult) int {
 	return len(r.Result) + r.Failure.Bytes() + len(r.Progress) + r.Written.Bytes() + r.Early.Bytes()
 }
 
 // need returns the most that an attempt is expected to hold. Its result takes the place of its input.
-func (m *attemptMemory) need(task *leader.ActivityTask) int {
+func (m *attemptMemory) need(task *contract.ActivityTask) int {
 	return max(taskBytes(task), m.results[task.Name])
 }
 
@@ -70,7 +70,7 @@ func (m *attemptMemory) fits(u slots.User, bytes int) bool {
 }
 
 // begin counts an attempt that was admitted.
-func (m *attemptMemory) begin(c *charge, task *leader.ActivityTask) {
+func (m *attemptMemory) begin(c *charge, task *contract.ActivityTask) {
 	c.user = userOf(task)
 	need, input := m.need(task), taskBytes(task)
 	if m.beyond == nil && !m.fits(c.user, need) {

@@ -7,14 +7,14 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/nearby"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestAttemptsPreferNearGoWorkers(t *testing.T) {
 	nearness := map[peer.NodeID]nearby.Nearness{"here": nearby.SameNode, "zone": nearby.SameZone, "far": nearby.Far}
 	// spread returns where so many attempts go. If they stay, each adds to the load.
-	spread := func(task leader.ActivityTask, takes time.Duration, attempts int, stay bool) map[peer.NodeID]int {
+	spread := func(task contract.ActivityTask, takes time.Duration, attempts int, stay bool) map[peer.NodeID]int {
 		d := newDispatcher(Config{Self: "here"})
 		var all []history.Worker
 		for node := range nearness {
@@ -37,7 +37,7 @@ func TestAttemptsPreferNearGoWorkers(t *testing.T) {
 		}
 		return got
 	}
-	first := leader.ActivityTask{Number: 1}
+	first := contract.ActivityTask{Number: 1}
 	for name, c := range map[string]struct{ got, want map[peer.NodeID]int }{
 		"one at a time": {spread(first, time.Second, 100, false), map[peer.NodeID]int{"here": 100}},
 		"long ones":     {spread(first, time.Second, 4, true), map[peer.NodeID]int{"here": 2, "zone": 2}},
@@ -49,8 +49,8 @@ func TestAttemptsPreferNearGoWorkers(t *testing.T) {
 	}
 	for name, got := range map[string]map[peer.NodeID]int{
 		"a fan-out":     spread(first, time.Millisecond, 300, true),
-		"retries":       spread(leader.ActivityTask{Number: 2}, time.Millisecond, 300, false),
-		"unread inputs": spread(leader.ActivityTask{Number: 1, Unread: true}, time.Millisecond, 300, false),
+		"retries":       spread(contract.ActivityTask{Number: 2}, time.Millisecond, 300, false),
+		"unread inputs": spread(contract.ActivityTask{Number: 1, Unread: true}, time.Millisecond, 300, false),
 	} {
 		if got["far"] < 40 { // seven standard deviations below its share
 			t.Errorf("%s: got %v, want a third on each", name, got)
@@ -74,7 +74,7 @@ func TestUnreadInputMayTakeADetour(t *testing.T) {
 	}
 	d.inGo.Store(newGoIndex(d.cfg.Self, all, nil))
 	for _, unread := range []bool{false, true} {
-		task := leader.ActivityTask{Name: "a", Number: 2, Unread: unread}
+		task := contract.ActivityTask{Name: "a", Number: 2, Unread: unread}
 		m, detours := d.demandOf(userOf(&task), nil), 0
 		d.targets["here"].goOurs[goWorkOf(m.User, nil)] = 8
 		for range 100 {

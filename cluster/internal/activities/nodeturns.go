@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // When an attempt ends, the node that asks first gets its room. The runner's own node is always the fastest. So
@@ -49,7 +49,7 @@ type nodeCall struct {
 }
 
 // mustYield reports whether a node has to leave the room for an attempt to another one. Call with mu held.
-func (w *Runner) mustYield(from peer.NodeID, task *leader.ActivityTask) bool {
+func (w *Runner) mustYield(from peer.NodeID, task *contract.ActivityTask) bool {
 	line := w.lines[userOf(task)]
 	if line == nil {
 		return false

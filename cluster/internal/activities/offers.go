@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // offerWindows bound how many attempts go to another node between two of its answers, after it has refused one
@@ -37,7 +37,7 @@ func (ws offerWindows) offered(u slots.User) {
 
 // answered opens the windows of the attempts in an answer again, and reports whether there are any. A window
 // doubles while the node takes all of it. After a refusal it is one larger than what the node has taken.
-func (ws offerWindows) answered(tasks []leader.ActivityTask, verdicts []verdict, now time.Time) (opened bool) {
+func (ws offerWindows) answered(tasks []contract.ActivityTask, verdicts []verdict, now time.Time) (opened bool) {
 	maps.DeleteFunc(ws, func(_ slots.User, w offerWindow) bool { return !now.Before(w.until) })
 	for i, v := range verdicts {
 		if v == verdictLimited || v == verdictHubFull || v == verdictNoWorker {

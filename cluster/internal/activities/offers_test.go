@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 func TestOffersFollowWhatANodeTakes(t *testing.T) {
 	const slotsFree = 100
-	ws, now, task := make(offerWindows), time.Now(), leader.ActivityTask{Name: "limited"}
+	ws, now, task := make(offerWindows), time.Now(), contract.ActivityTask{Name: "limited"}
 	user := userOf(&task)
 	for i, round := range []struct{ offered, taken int }{{slotsFree, 2}, {3, 3}, {6, 6}, {12, 0}, {1, 1}, {2, 1}} {
 		if got := ws.bound(user, slotsFree, now); got != round.offered {
@@ -26,7 +26,7 @@ func TestOffersFollowWhatANodeTakes(t *testing.T) {
 		if got := ws.bound(user, slotsFree, now); i > 0 && got != 0 {
 			t.Errorf("round %d: %d more may be offered before the answer", i, got)
 		}
-		ws.answered(slices.Repeat([]leader.ActivityTask{task}, round.offered), verdicts, now)
+		ws.answered(slices.Repeat([]contract.ActivityTask{task}, round.offered), verdicts, now)
 	}
 	if got := ws.bound(slots.User{Activity: "other"}, slotsFree, now); got != slotsFree {
 		t.Errorf("another activity gets %d slots", got)

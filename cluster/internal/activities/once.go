@@ -1,6 +1,6 @@
 package activities
 
-import "github.com/reprise-run/reprise/partition/leader"
+import "github.com/reprise-run/reprise/internal/contract"
 
 // Some activities run at most once for each attempt. The request to run an attempt may come
 // twice: after its result was recorded and forgotten, or to another process of the node. So
@@ -9,7 +9,7 @@ import "github.com/reprise-run/reprise/partition/leader"
 
 // unspent reports whether an attempt has certainly not begun here before. Call with the
 // runner's mu held.
-func (p *workPartition) unspent(task leader.ActivityTask, process uint64) bool {
+func (p *workPartition) unspent(task contract.ActivityTask, process uint64) bool {
 	if task.Options == nil || !task.Options.AtMostOnce {
 		return true
 	}
@@ -18,7 +18,7 @@ func (p *workPartition) unspent(task leader.ActivityTask, process uint64) bool {
 }
 
 // spend notes that an attempt begins. Call with the runner's mu held.
-func (p *workPartition) spend(task leader.ActivityTask) {
+func (p *workPartition) spend(task contract.ActivityTask) {
 	if task.Options != nil && task.Options.AtMostOnce && task.Attempt.Fence.Compare(p.once) > 0 {
 		p.once = task.Attempt.Fence
 	}

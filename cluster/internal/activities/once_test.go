@@ -4,21 +4,21 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // A question to begin an attempt that comes again is refused where it is not known any
 // more, or came for another process.
 func TestUnspent(t *testing.T) {
-	task := func(epoch, n, process uint64, once bool) leader.ActivityTask {
-		return leader.ActivityTask{
-			Attempt: leader.AttemptID{Fence: history.Fence{Epoch: epoch, N: n}}, Process: process,
+	task := func(epoch, n, process uint64, once bool) contract.ActivityTask {
+		return contract.ActivityTask{
+			Attempt: contract.AttemptID{Fence: history.Fence{Epoch: epoch, N: n}}, Process: process,
 			Options: &history.TaskOptions{AtMostOnce: once},
 		}
 	}
 	p := &workPartition{}
 	for i, c := range []struct {
-		task leader.ActivityTask
+		task contract.ActivityTask
 		want bool
 	}{
 		{task(1, 1, 7, true), true}, {task(1, 1, 7, true), false}, {task(1, 3, 7, true), true}, {task(1, 2, 7, true), false},

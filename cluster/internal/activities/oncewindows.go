@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // onceWindows bound for how many attempts that run at most once a leader finds room, after a node has refused one.
@@ -32,7 +32,7 @@ func (ws onceWindows) admits(u slots.User, options *history.TaskOptions, attempt
 }
 
 // answered notes the verdict on an attempt, and reports whether its window has grown.
-func (ws onceWindows) answered(task *leader.ActivityTask, v verdict) (grown bool) {
+func (ws onceWindows) answered(task *contract.ActivityTask, v verdict) (grown bool) {
 	if task.Options == nil || !task.Options.AtMostOnce {
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // A copy of a request begins nothing, even if the attempts of the first copy are forgotten, or ran in another process.
@@ -16,7 +16,7 @@ func TestRepeatedRequestBeginsNothing(t *testing.T) {
 	first, second, third := n.task("job", 1), n.task("job", 1), n.task("job", 1)
 	for _, c := range []struct {
 		name  string
-		task  leader.ActivityTask
+		task  contract.ActivityTask
 		stamp runStamp
 		begun int
 		err   error
@@ -29,7 +29,7 @@ func TestRepeatedRequestBeginsNothing(t *testing.T) {
 		{"a repetition for the process before", third, runStamp{From: 1, Number: 7, To: 6, Again: true}, 0, errOtherProcess},
 		{"a sender that is new and does not know this process", third, runStamp{From: 2, Number: 1, To: 6}, 1, nil},
 	} {
-		body, err := encodeRun([]leader.ActivityTask{c.task}, c.stamp)
+		body, err := encodeRun([]contract.ActivityTask{c.task}, c.stamp)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -85,7 +86,7 @@ func (l *remoteLeader) handle(ctx context.Context, _ peer.NodeID, body []byte) (
 // end ends an attempt with an output of some size.
 func (l *remoteLeader) end(partition uint32, bytes int) {
 	l.ended++
-	a := &attempt{task: leader.ActivityTask{Attempt: attemptOf(l.ended, 4)}, limits: [2]*allowance{{}, {}}}
+	a := &attempt{task: contract.ActivityTask{Attempt: attemptOf(l.ended, 4)}, limits: [2]*allowance{{}, {}}}
 	a.task.Attempt.Partition = partition
 	w := l.runner
 	w.mu.Lock()
@@ -93,7 +94,7 @@ func (l *remoteLeader) end(partition uint32, bytes int) {
 	w.attempts[a.task.Attempt] = a
 	w.running++
 	w.mu.Unlock()
-	w.ended(a, leader.ActivityResult{Result: make(history.Payload, bytes)}, nil)
+	w.ended(a, contract.ActivityResult{Result: make(history.Payload, bytes)}, nil)
 }
 
 // gets returns the new messages. counts are their numbers of results, in rising order.

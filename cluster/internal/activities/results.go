@@ -8,9 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/quickpack"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -35,7 +37,7 @@ const (
 // resultsMessage sends results to a leader.
 type resultsMessage struct {
 	Partition uint32
-	Results   []leader.ActivityResult
+	Results   []contract.ActivityResult
 	Others    int // see runAnswer
 }
 
@@ -198,7 +200,7 @@ func (w *Runner) callLeader(ctx context.Context, partition uint32, to peer.NodeI
 // delivered forgets results that were recorded or are not wanted, and keeps the others for
 // another try.
 func (w *Runner) delivered(partition uint32, batch []*attempt, epoch uint64, codes []rpc.Code) {
-	stale := rpc.CodeOf(leader.ErrStale)
+	stale := rpc.CodeOf(api.ErrStale)
 	again := 0
 	var leases []*gateway.Lease
 	w.mu.Lock()
@@ -244,8 +246,8 @@ func (w *Runner) delivered(partition uint32, batch []*attempt, epoch uint64, cod
 	}
 }
 
-func resultsOf(batch []*attempt) []leader.ActivityResult {
-	results := make([]leader.ActivityResult, len(batch))
+func resultsOf(batch []*attempt) []contract.ActivityResult {
+	results := make([]contract.ActivityResult, len(batch))
 	for i, a := range batch {
 		results[i] = *a.result
 	}
@@ -254,7 +256,7 @@ func resultsOf(batch []*attempt) []leader.ActivityResult {
 
 // complete passes results to a leader on this node. It calls done once, with a code for each
 // result, after the leader has answered to all.
-func (d *Dispatcher) complete(l *leader.Leader, results []leader.ActivityResult, done func([]rpc.Code)) {
+func (d *Dispatcher) complete(l *leader.Leader, results []contract.ActivityResult, done func([]rpc.Code)) {
 	var mu sync.Mutex
 	codes, left := make([]rpc.Code, len(results)), len(results)
 	for i, r := range results {
@@ -275,7 +277,7 @@ func (d *Dispatcher) complete(l *leader.Leader, results []leader.ActivityResult,
 		}
 		d.finished(r.Attempt, r.Ran)
 		l.Complete(r, func(err error) {
-			if err == nil || errors.Is(err, leader.ErrStale) {
+			if err == nil || errors.Is(err, api.ErrStale) {
 				d.recorded(r.Attempt)
 			}
 			answer(err)

@@ -7,6 +7,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -14,7 +15,7 @@ import (
 // A message with results can be sent, whatever it is that they carry.
 func TestResultsFitIntoAMessage(t *testing.T) {
 	large := make(history.Payload, history.MaxPayloadBytes)
-	for name, result := range map[string]leader.ActivityResult{
+	for name, result := range map[string]contract.ActivityResult{
 		"outputs":  {Result: large},
 		"failures": {Failure: &history.Failure{Message: "declined", Data: large}},
 		"progress": {Pending: true, Progress: large[:history.MaxProgressBytes]},
@@ -56,7 +57,7 @@ func TestResultsDoNotWaitForEachOtherOnTheNodeOfTheLeader(t *testing.T) {
 	_, w := New(Config{Self: "a", Ctx: t.Context(), Leaders: stalledLeaders{here: stalled}})
 	p := w.see(1, 4, "a")
 	for i := range int32(2 * resultMessages) {
-		w.ended(&attempt{task: leader.ActivityTask{Attempt: attemptOf(i, 4)}, limits: [2]*allowance{{}, {}}}, leader.ActivityResult{}, nil)
+		w.ended(&attempt{task: contract.ActivityTask{Attempt: attemptOf(i, 4)}, limits: [2]*allowance{{}, {}}}, contract.ActivityResult{}, nil)
 	}
 	if len(p.waiting) > 0 {
 		t.Errorf("%d results wait until the leader has committed earlier ones", len(p.waiting))

@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/streambuf"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Runner runs attempts of activities on this node, for the leaders of all nodes. It keeps a
@@ -26,7 +26,7 @@ type Runner struct {
 	lastRuns   lastRuns
 
 	mu           sync.Mutex // guards all below
-	attempts     map[leader.AttemptID]*attempt
+	attempts     map[contract.AttemptID]*attempt
 	runningOn    map[*attempt]bool // those that have ended, and whose functions have not
 	running      int               // without those of workers
 	slots        slots.Table       // who has the slots of those
@@ -36,31 +36,31 @@ type Runner struct {
 	sendingBytes int // of the large results that are on their way to other nodes
 	lent         lentAttempts
 	partitions   map[uint32]*workPartition
-	refused      map[peer.NodeID]bool          // nodes that were refused, to be told when there is room
-	stale        uint64                        // attempts refused because their epoch was over
-	stopping     bool                          // takes no new work
-	drained      bool                          // likewise, until that is undone
-	stopped      bool                          // sends nothing any more
-	beating      map[leader.AttemptID]*attempt // those with a heartbeat that the leader does not know yet
-	beats        chan struct{}                 // capacity 1: there is a new one
-	allowances   map[string]*allowance         // by activity or task hub, see limits.go
-	moreShares   chan struct{}                 // capacity 1: a share is smaller than it may be
+	refused      map[peer.NodeID]bool            // nodes that were refused, to be told when there is room
+	stale        uint64                          // attempts refused because their epoch was over
+	stopping     bool                            // takes no new work
+	drained      bool                            // likewise, until that is undone
+	stopped      bool                            // sends nothing any more
+	beating      map[contract.AttemptID]*attempt // those with a heartbeat that the leader does not know yet
+	beats        chan struct{}                   // capacity 1: there is a new one
+	allowances   map[string]*allowance           // by activity or task hub, see limits.go
+	moreShares   chan struct{}                   // capacity 1: a share is smaller than it may be
 }
 
 // attempt is an attempt that runs, or whose result waits to be recorded.
 type attempt struct {
-	task   leader.ActivityTask // without its input and its progress
+	task   contract.ActivityTask // without its input and its progress
 	began  time.Time
 	cancel context.CancelCauseFunc
-	giveUp context.CancelCauseFunc // nil unless it was asked to end
-	result *leader.ActivityResult  // nil while it runs
-	limits [2]*allowance           // in which it counts: of its activity, and of its task hub
+	giveUp context.CancelCauseFunc  // nil unless it was asked to end
+	result *contract.ActivityResult // nil while it runs
+	limits [2]*allowance            // in which it counts: of its activity, and of its task hub
 	heart  heart
 	slot   slots.Slot // not set for an attempt of a worker
 	charge charge
 	// lease takes the place of cancel if a Go worker has the attempt. watched is from [Config].WatchAttempt.
 	lease   *gateway.Lease
-	watched func(leader.ActivityResult, <-chan struct{})
+	watched func(contract.ActivityResult, <-chan struct{})
 	claimed time.Time // zero: a leader has sent it; see claims.go
 }
 
@@ -103,9 +103,9 @@ func newRunner(cfg Config) *Runner {
 	stopBegan, buffers := make(chan struct{}), streambuf.New()
 	ctx := streambuf.NewContext(reprise.ContextWithStopping(cfg.Ctx, stopBegan), buffers)
 	return &Runner{
-		cfg: cfg, stopBegan: stopBegan, ctx: ctx, buffers: buffers, attempts: make(map[leader.AttemptID]*attempt),
+		cfg: cfg, stopBegan: stopBegan, ctx: ctx, buffers: buffers, attempts: make(map[contract.AttemptID]*attempt),
 		partitions: make(map[uint32]*workPartition), refused: make(map[peer.NodeID]bool),
-		beating: make(map[leader.AttemptID]*attempt), beats: make(chan struct{}, 1),
+		beating: make(map[contract.AttemptID]*attempt), beats: make(chan struct{}, 1),
 		allowances: make(map[string]*allowance), moreShares: make(chan struct{}, 1),
 		lent:   lentAttempts{refused: make(map[peer.NodeID]bool), byUser: make(map[slots.User]int), claimedBytes: make(map[history.TaskHub]int)},
 		memory: newAttemptMemory(cfg.Memory.Attempts), crowdedOut: make(map[crowdedOut]int), lines: make(nodeLines),
@@ -114,7 +114,7 @@ func newRunner(cfg Config) *Runner {
 }
 
 // take begins to run attempts for a leader on node from.
-func (w *Runner) take(from peer.NodeID, tasks []leader.ActivityTask) []verdict {
+func (w *Runner) take(from peer.NodeID, tasks []contract.ActivityTask) []verdict {
 	verdicts := make([]verdict, len(tasks))
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -130,7 +130,7 @@ func (w *Runner) take(from peer.NodeID, tasks []leader.ActivityTask) []verdict {
 	return verdicts
 }
 
-func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
+func (w *Runner) takeOne(from peer.NodeID, task contract.ActivityTask) verdict {
 	p := w.see(task.Attempt.Partition, task.Attempt.Fence.Epoch, from)
 	function := task.Name
 	if !task.ForWorker && !w.cfg.Code.Binds(function) {
@@ -167,7 +167,7 @@ func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 	a := &attempt{task: task, cancel: cancel, limits: limits, slot: w.slots.Take(userOf(&task), w.cfg.Capacity)}
 	w.begin(p, a)
 	w.cfg.Code.Start(ctx, task, func(progress history.Payload) { w.beat(a, progress) },
-		func(result leader.ActivityResult, returned <-chan struct{}) {
+		func(result contract.ActivityResult, returned <-chan struct{}) {
 			cancel(nil)
 			w.giveBack(&result)
 			w.finish(a, result, returned)
@@ -189,7 +189,7 @@ func (w *Runner) begin(p *workPartition, a *attempt) {
 }
 
 // finish takes the outcome of an attempt, as [Code].Start reports it.
-func (w *Runner) finish(a *attempt, result leader.ActivityResult, returned <-chan struct{}) {
+func (w *Runner) finish(a *attempt, result contract.ActivityResult, returned <-chan struct{}) {
 	defer w.cfg.Tasks.Done()
 	if !result.Lost && w.cfg.Ctx.Err() == nil && w.cfg.Measure != nil { // the end of the node may have cut it short
 		w.cfg.Measure(a.task.Attempt.Hub, a.task.Name, result)
@@ -228,7 +228,7 @@ func (w *Runner) see(partition uint32, epoch uint64, from peer.NodeID) *workPart
 }
 
 // ended takes the result of an attempt. returned is not nil if its function still runs.
-func (w *Runner) ended(a *attempt, result leader.ActivityResult, returned <-chan struct{}) {
+func (w *Runner) ended(a *attempt, result contract.ActivityResult, returned <-chan struct{}) {
 	overdue := returned != nil
 	w.mu.Lock()
 	if a.watched != nil {
@@ -310,7 +310,7 @@ const notWanted = "the result of this attempt is not wanted any more"
 
 // cancelAttempt cancels the context of a running attempt whose result is not wanted. The cause
 // of the context says why.
-func (w *Runner) cancelAttempt(id leader.AttemptID, reason string) {
+func (w *Runner) cancelAttempt(id contract.AttemptID, reason string) {
 	w.mu.Lock()
 	a := w.attempts[id]
 	if a != nil && a.giveUp != nil {
@@ -329,7 +329,7 @@ func (w *Runner) cancelAttempt(id leader.AttemptID, reason string) {
 // survey returns the attempts of lower epochs of a partition that run here, or whose results
 // are here. From now on the runner refuses work of lower epochs, and sends results to the node
 // that asks. ok is false if the runner has seen a higher epoch.
-func (w *Runner) survey(from peer.NodeID, partition uint32, epoch uint64) (ids []leader.AttemptID, ok bool) {
+func (w *Runner) survey(from peer.NodeID, partition uint32, epoch uint64) (ids []contract.AttemptID, ok bool) {
 	w.mu.Lock()
 	p := w.see(partition, epoch, from)
 	if p.epoch != epoch {
@@ -348,7 +348,7 @@ func (w *Runner) survey(from peer.NodeID, partition uint32, epoch uint64) (ids [
 
 // missing returns the attempts that are not here. An unclaimed one is among them: the dispatcher may have got its
 // result before it knew the attempt, and then no other follows.
-func (w *Runner) missing(ids []leader.AttemptID) (gone []leader.AttemptID) {
+func (w *Runner) missing(ids []contract.AttemptID) (gone []contract.AttemptID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range ids {

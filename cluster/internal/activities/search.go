@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // An attempt on a Go worker is not lost with its node or its connection, because the worker may claim it at another
@@ -33,19 +33,19 @@ type claimsRequest struct {
 	// Epochs are those of the leaders that ask, by partition.
 	Epochs map[uint32]uint64
 	// Attempts are the ones in question. None: all that earlier leaders of these partitions have begun on workers.
-	Attempts []leader.AttemptID
+	Attempts []contract.AttemptID
 }
 
 type claimsAnswer struct {
 	Process  uint64
-	Attempts []leader.AttemptID
+	Attempts []contract.AttemptID
 	// Witnessed are those of the attempts in question of which the node is a witness.
 	Witnessed []local.Witnessed `msgpack:",omitempty"`
 }
 
 // searches are the attempts for which the dispatcher searches. Its mu guards them.
 type searches struct {
-	all     map[leader.AttemptID]*search
+	all     map[contract.AttemptID]*search
 	running bool          // a goroutine works on them
 	wake    chan struct{} // capacity 1: another round may end some
 }
@@ -54,12 +54,12 @@ type search struct {
 	until time.Time // for an attempt that is not claimable, zero until a witness has answered
 	// Either the node was lost, or it has sent a result that says that the worker is gone.
 	node   peer.NodeID
-	result *leader.ActivityResult
+	result *contract.ActivityResult
 }
 
 // lose takes an attempt away from its node, and reports whether it is lost. If its worker may yet bring the result,
 // a search begins instead. Call with mu held.
-func (d *Dispatcher) lose(id leader.AttemptID, result *leader.ActivityResult) (lost bool) {
+func (d *Dispatcher) lose(id contract.AttemptID, result *contract.ActivityResult) (lost bool) {
 	a := d.attempts[id]
 	s := &search{node: a.to, result: result}
 	if a.claimable {
@@ -76,7 +76,7 @@ func (d *Dispatcher) lose(id leader.AttemptID, result *leader.ActivityResult) (l
 }
 
 // beginSearch takes the place of an earlier search for the attempt. Call with mu held.
-func (d *Dispatcher) beginSearch(id leader.AttemptID, one *search) {
+func (d *Dispatcher) beginSearch(id contract.AttemptID, one *search) {
 	s := &d.searches
 	s.all[id] = one
 	d.move(d.attempts[id], "")
@@ -99,7 +99,7 @@ func (d *Dispatcher) move(a *dispatched, to peer.NodeID) {
 
 // takeUnclaimed takes the result of an attempt whose worker has left the node that sends it. An attempt that is not
 // known is either over, or a survey is about to report it; then [Dispatcher.recheck] finds out.
-func (d *Dispatcher) takeUnclaimed(result leader.ActivityResult) {
+func (d *Dispatcher) takeUnclaimed(result contract.ActivityResult) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if a := d.attempts[result.Attempt]; a != nil {
@@ -112,7 +112,7 @@ func (d *Dispatcher) takeUnclaimed(result leader.ActivityResult) {
 func (d *Dispatcher) keepSearching() {
 	for s := &d.searches; ; {
 		d.mu.Lock()
-		maps.DeleteFunc(s.all, func(id leader.AttemptID, _ *search) bool { return d.attempts[id] == nil })
+		maps.DeleteFunc(s.all, func(id contract.AttemptID, _ *search) bool { return d.attempts[id] == nil })
 		round := maps.Clone(s.all)
 		s.running = len(round) > 0 && d.cfg.Ctx.Err() == nil
 		running := s.running
@@ -130,7 +130,7 @@ func (d *Dispatcher) keepSearching() {
 }
 
 // searchOnce asks all nodes for some attempts, and ends the searches that it can.
-func (d *Dispatcher) searchOnce(round map[leader.AttemptID]*search) {
+func (d *Dispatcher) searchOnce(round map[contract.AttemptID]*search) {
 	req := claimsRequest{Epochs: make(map[uint32]uint64), Attempts: slices.Collect(maps.Keys(round))}
 	for id := range round {
 		if l, epoch := d.cfg.Leaders.Here(id.Partition); l != nil {
@@ -138,8 +138,8 @@ func (d *Dispatcher) searchOnce(round map[leader.AttemptID]*search) {
 		}
 	}
 	found, witnessed, missing := d.askForClaims(d.cfg.Ctx, req)
-	moved, lost := make(map[peer.NodeID][]leader.AttemptID), make(map[peer.NodeID][]leader.AttemptID)
-	var results []leader.ActivityResult
+	moved, lost := make(map[peer.NodeID][]contract.AttemptID), make(map[peer.NodeID][]contract.AttemptID)
+	var results []contract.ActivityResult
 	d.mu.Lock()
 	for id, s := range round {
 		node, claimed := found[id]
@@ -173,11 +173,11 @@ func (d *Dispatcher) searchOnce(round map[leader.AttemptID]*search) {
 }
 
 // tellUnclaimed gives the leader the result of an attempt that no worker has claimed. No node keeps that result.
-func (d *Dispatcher) tellUnclaimed(r leader.ActivityResult) {
+func (d *Dispatcher) tellUnclaimed(r contract.ActivityResult) {
 	if l, _ := d.cfg.Leaders.Here(r.Attempt.Partition); l != nil {
 		l.Complete(r, func(err error) {
 			if err != nil { // the leader may be overloaded, and this cannot be refused
-				l.AttemptsLost(r.Node, []leader.AttemptID{r.Attempt})
+				l.AttemptsLost(r.Node, []contract.AttemptID{r.Attempt})
 			}
 		})
 	}
@@ -186,14 +186,14 @@ func (d *Dispatcher) tellUnclaimed(r leader.ActivityResult) {
 // askForClaims asks all nodes. It returns the node of each attempt, what witnesses say, and the task hubs in which
 // Go workers are missing.
 func (d *Dispatcher) askForClaims(ctx context.Context, req claimsRequest) (
-	found map[leader.AttemptID]peer.NodeID, witnessed map[leader.AttemptID][]local.Witnessed, missing []history.TaskHub) {
+	found map[contract.AttemptID]peer.NodeID, witnessed map[contract.AttemptID][]local.Witnessed, missing []history.TaskHub) {
 	workers := d.Whereabouts.Sightings() // first, so that the answers have the claims of all of them
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards found, witnessed and answered
-	witnessed = make(map[leader.AttemptID][]local.Witnessed)
-	found, answered := make(map[leader.AttemptID]peer.NodeID), make(map[peer.NodeID]uint64)
+	witnessed = make(map[contract.AttemptID][]local.Witnessed)
+	found, answered := make(map[contract.AttemptID]peer.NodeID), make(map[peer.NodeID]uint64)
 	for node := range d.cfg.Peers.Processes() {
 		wg.Go(func() {
 			var answer claimsAnswer
@@ -220,15 +220,15 @@ func (d *Dispatcher) askForClaims(ctx context.Context, req claimsRequest) (
 
 // recheck asks nodes once more for attempts that the dispatcher has just noted there. A node may have ended, or
 // given an attempt up, between its answer and that note.
-func (d *Dispatcher) recheck(at map[peer.NodeID][]leader.AttemptID) {
+func (d *Dispatcher) recheck(at map[peer.NodeID][]contract.AttemptID) {
 	for node, ids := range at {
 		d.cfg.Tasks.Go(func() { d.auditSome(node, ids) })
 	}
 }
 
 // adoptClaimable notes attempts that Go workers run for an earlier leader. It returns those that were not known.
-func (d *Dispatcher) adoptClaimable(found map[leader.AttemptID]peer.NodeID) (news []leader.AttemptID) {
-	at := make(map[peer.NodeID][]leader.AttemptID)
+func (d *Dispatcher) adoptClaimable(found map[contract.AttemptID]peer.NodeID) (news []contract.AttemptID) {
+	at := make(map[peer.NodeID][]contract.AttemptID)
 	d.mu.Lock()
 	for id, node := range found {
 		if d.attempts[id] == nil {
@@ -245,12 +245,12 @@ func (d *Dispatcher) adoptClaimable(found map[leader.AttemptID]peer.NodeID) (new
 // adoptSurveyed takes the answer of a node to a survey. It notes each attempt only once: an audit may give it up
 // at any moment, and a second note would then take up room at its node forever.
 func (d *Dispatcher) adoptSurveyed(node peer.NodeID, answer surveyAnswer) {
-	found := make(map[leader.AttemptID]peer.NodeID)
+	found := make(map[contract.AttemptID]peer.NodeID)
 	for _, id := range answer.InGo {
 		found[id] = node
 	}
 	d.adoptClaimable(found)
-	noted := func(id leader.AttemptID) bool { return found[id] != "" }
+	noted := func(id contract.AttemptID) bool { return found[id] != "" }
 	d.adopt(node, slices.DeleteFunc(slices.Clone(answer.Lent), noted), true)
 	for _, id := range answer.Lent {
 		found[id] = node
@@ -261,7 +261,7 @@ func (d *Dispatcher) adoptSurveyed(node peer.NodeID, answer surveyAnswer) {
 
 // answerSurvey returns the answer to a survey.
 func (w *Runner) answerSurvey(from peer.NodeID, partition uint32, epoch uint64) surveyAnswer {
-	witnessed := w.cfg.witnessed(func(id leader.AttemptID) bool { return id.Partition == partition && id.Fence.Epoch < epoch })
+	witnessed := w.cfg.witnessed(func(id contract.AttemptID) bool { return id.Partition == partition && id.Fence.Epoch < epoch })
 	ids, ok := w.survey(from, partition, epoch)
 	answer := surveyAnswer{Attempts: ids, Over: !ok, Lent: w.lentAmong(ids), Gone: w.dispatcher.Whereabouts.gone(), Witnessed: witnessed, Process: w.cfg.Process}
 	if w.cfg.AfterRestart != nil {
@@ -278,7 +278,7 @@ func (w *Runner) answerSurvey(from peer.NodeID, partition uint32, epoch uint64) 
 }
 
 // LateSurvey is a [leader.LateSurvey].
-func (d *Dispatcher) LateSurvey(ctx context.Context, partition uint32, epoch uint64, report func([]leader.AttemptID, []history.TaskHub)) {
+func (d *Dispatcher) LateSurvey(ctx context.Context, partition uint32, epoch uint64, report func([]contract.AttemptID, []history.TaskHub)) {
 	restart := d.restart.Load()
 	awaited := missingIn(d.Whereabouts.Sightings(), nil) // any worker may have moved while the survey went from node to node
 	awaited = slices.Compact(slices.Sorted(slices.Values(append(awaited, restart.awaited()...))))
@@ -306,11 +306,11 @@ func (w *Runner) handleClaims(_ context.Context, from peer.NodeID, req claimsReq
 
 // claims answers a leader's node.
 func (w *Runner) claims(from peer.NodeID, req claimsRequest) claimsAnswer {
-	asked := make(map[leader.AttemptID]bool)
+	asked := make(map[contract.AttemptID]bool)
 	for _, id := range req.Attempts {
 		asked[id] = true
 	}
-	inQuestion := func(id leader.AttemptID) bool {
+	inQuestion := func(id contract.AttemptID) bool {
 		return asked[id] || len(asked) == 0 && id.Fence.Epoch < req.Epochs[id.Partition]
 	}
 	answer := claimsAnswer{Process: w.cfg.Process, Witnessed: w.cfg.witnessed(inQuestion)}

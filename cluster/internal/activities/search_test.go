@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -21,8 +22,8 @@ func TestSurveyedAttemptThatIsUnclaimedIsGivenUp(t *testing.T) {
 		stalled := leader.New(leader.Config{Partition: 1, Log: idleLog{}})
 		d, w := New(Config{Self: "a", Ctx: t.Context(), Tasks: &tasks, Peers: onlyNodeA{}, Leaders: stalledLeaders{here: stalled}})
 		finished, unclaimed := attemptOf(1, 3), attemptOf(2, 3)
-		for _, r := range []leader.ActivityResult{{Attempt: finished}, {Attempt: unclaimed, Lost: true, Unclaimed: true}} {
-			w.attempts[r.Attempt] = &attempt{task: leader.ActivityTask{Attempt: r.Attempt, ForWorker: true, ForGoWorker: true}, result: &r}
+		for _, r := range []contract.ActivityResult{{Attempt: finished}, {Attempt: unclaimed, Lost: true, Unclaimed: true}} {
+			w.attempts[r.Attempt] = &attempt{task: contract.ActivityTask{Attempt: r.Attempt, ForWorker: true, ForGoWorker: true}, result: &r}
 			w.see(1, 3, "b").add(w.attempts[r.Attempt])
 		}
 		d.Survey(t.Context(), 1, 4)

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/quickpack"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -30,7 +30,7 @@ type runAnswer struct {
 }
 
 // crowding returns why there was no room for an attempt, and its exact verdict.
-func (r *runAnswer) crowding(task *leader.ActivityTask, sent verdict) crowding {
+func (r *runAnswer) crowding(task *contract.ActivityTask, sent verdict) crowding {
 	i := slices.IndexFunc(r.Crowded, func(c crowding) bool { return c.User == userOf(task) && c.Verdict.sent() == sent })
 	if i < 0 {
 		return crowding{User: userOf(task), Verdict: sent}
@@ -88,7 +88,7 @@ func (d *Dispatcher) send(t *target) {
 
 // offer asks a node to run attempts, again and again while the node may be alive: it knows a
 // repetition by its stamp, but a second node would run the attempts twice.
-func (d *Dispatcher) offer(t *target, tasks []leader.ActivityTask) (answer runAnswer, err error) {
+func (d *Dispatcher) offer(t *target, tasks []contract.ActivityTask) (answer runAnswer, err error) {
 	stamp := runStamp{From: d.cfg.Process, Number: d.requests.Add(1), To: tasks[0].Process}
 	body, err := encodeRun(tasks, stamp)
 	if err != nil {
@@ -107,7 +107,7 @@ func (d *Dispatcher) offer(t *target, tasks []leader.ActivityTask) (answer runAn
 	return answer, nil
 }
 
-func encodeRun(tasks []leader.ActivityTask, stamp runStamp) ([]byte, error) {
+func encodeRun(tasks []contract.ActivityTask, stamp runStamp) ([]byte, error) {
 	body, err := quickpack.Marshal(tasks)
 	if err == nil {
 		body, err = quickpack.Append(body, stamp)
@@ -118,7 +118,7 @@ func encodeRun(tasks []leader.ActivityTask, stamp runStamp) ([]byte, error) {
 	return body, nil
 }
 
-func decodeRun(body []byte) (tasks []leader.ActivityTask, stamp runStamp, err error) {
+func decodeRun(body []byte) (tasks []contract.ActivityTask, stamp runStamp, err error) {
 	rest, err := quickpack.Cut(body, &tasks)
 	if err == nil {
 		err = quickpack.Unmarshal(rest, &stamp)
@@ -130,8 +130,8 @@ func decodeRun(body []byte) (tasks []leader.ActivityTask, stamp runStamp, err er
 }
 
 // settle notes the answer to offer.
-func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAnswer, heard bool) {
-	var lost, refused []leader.AttemptID
+func (d *Dispatcher) settle(t *target, tasks []contract.ActivityTask, answer runAnswer, heard bool) {
+	var lost, refused []contract.AttemptID
 	var unwanted []cancellation
 	d.mu.Lock()
 	sending, others := d.sendingBytes, t.others
@@ -203,7 +203,7 @@ func (w *Runner) handleRun(_ context.Context, from peer.NodeID, body []byte) ([]
 }
 
 // answerRun begins the attempts for which there is room.
-func (w *Runner) answerRun(from peer.NodeID, tasks []leader.ActivityTask) runAnswer {
+func (w *Runner) answerRun(from peer.NodeID, tasks []contract.ActivityTask) runAnswer {
 	verdicts := w.take(from, tasks)
 	answer := runAnswer{Verdicts: verdicts, Others: w.othersLoad(from)}
 	for i, v := range verdicts {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/stall"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // countingCode binds all activities, and counts the attempts that begin.
@@ -19,7 +19,7 @@ type countingCode struct{ begun int }
 func (*countingCode) Activities() []string                 { return []string{"pay"} }
 func (*countingCode) Binds(string) bool                    { return true }
 func (*countingCode) Limits(string) reprise.ActivityLimits { return reprise.ActivityLimits{} }
-func (c *countingCode) Start(context.Context, leader.ActivityTask, func(history.Payload), func(leader.ActivityResult, <-chan struct{})) {
+func (c *countingCode) Start(context.Context, contract.ActivityTask, func(history.Payload), func(contract.ActivityResult, <-chan struct{})) {
 	c.begun++
 }
 
@@ -31,7 +31,7 @@ func TestNodeThatStoodStillBeginsNoAttemptAtFirst(t *testing.T) {
 			Ctx: t.Context(), Tasks: new(sync.WaitGroup), Capacity: 8, Code: code, Stalls: stalls,
 			HubLimit: func(history.TaskHub) int { return 0 }, Clock: time.Now,
 		})
-		tasks := []leader.ActivityTask{{Name: "pay"}}
+		tasks := []contract.ActivityTask{{Name: "pay"}}
 		time.Sleep(time.Minute) // nobody looks at the watch
 		if v := w.take("n2", tasks); v[0] != verdictFull || code.begun != 0 {
 			t.Fatalf("after the stall: verdict %d, %d begun", v[0], code.begun)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A node that stops on purpose refuses new attempts, waits for those that run, and then for the record of their
@@ -32,7 +32,7 @@ func (w *Runner) BeginStop() {
 }
 
 // giveBack turns the failure [reprise.ErrStopping] into a lost attempt, which the leader repeats.
-func (w *Runner) giveBack(result *leader.ActivityResult) {
+func (w *Runner) giveBack(result *contract.ActivityResult) {
 	if result.Failure == nil || result.Failure.Code != reprise.ErrStopping.ErrorCode() {
 		return
 	}
@@ -171,7 +171,7 @@ func (w *Runner) handleRunning(context.Context, peer.NodeID, any) ([]Running, er
 // atRisk returns the attempts that run here. It leaves out those whose time limit ends within the grace, those
 // of Go workers, and the short ones of the cluster itself.
 func (w *Runner) atRisk() []Running {
-	var onWorkers map[leader.AttemptID]time.Duration
+	var onWorkers map[contract.AttemptID]time.Duration
 	if w.cfg.TimeLeftOnWorkers != nil {
 		onWorkers = w.cfg.TimeLeftOnWorkers()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/streambuf"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -17,24 +18,24 @@ var methodWrites = rpc.Declare[writesMessage, writesAnswer]("activity/writes", r
 // writesMessage sends items of streams to a leader.
 type writesMessage struct {
 	Partition uint32
-	All       []leader.Writes
+	All       []contract.Writes
 }
 
 // writesAnswer has a verdict for each of them.
 type writesAnswer struct {
 	Epoch    uint64 // of the leader that answers
-	Verdicts []leader.WriteVerdict
+	Verdicts []contract.WriteVerdict
 }
 
 // sendBatches sends items of the node's own attempts. It does not block.
 func (w *Runner) sendBatches(batches []streambuf.Batch) {
-	all := make([]leader.Writes, len(batches))
+	all := make([]contract.Writes, len(batches))
 	for i, b := range batches {
 		all[i] = b.Writes
 	}
-	w.WriteStreams(all, func(verdicts []leader.WriteVerdict) {
+	w.WriteStreams(all, func(verdicts []contract.WriteVerdict) {
 		for i, verdict := range verdicts {
-			if verdict == leader.WriteUnwanted {
+			if verdict == contract.WriteUnwanted {
 				w.cancelAttempt(all[i].Attempt, "")
 			}
 			batches[i].Settle(verdict)
@@ -43,7 +44,7 @@ func (w *Runner) sendBatches(batches []streambuf.Batch) {
 }
 
 // WriteStreams implements the Write of a gateway. The attempts must be of one partition, and must have been here.
-func (w *Runner) WriteStreams(all []leader.Writes, done func([]leader.WriteVerdict)) {
+func (w *Runner) WriteStreams(all []contract.Writes, done func([]contract.WriteVerdict)) {
 	w.mu.Lock()
 	stopped := w.stopped
 	if !stopped { // under mu, so that it comes before the node waits for its tasks
@@ -51,29 +52,29 @@ func (w *Runner) WriteStreams(all []leader.Writes, done func([]leader.WriteVerdi
 	}
 	w.mu.Unlock()
 	if stopped {
-		done(make([]leader.WriteVerdict, len(all)))
+		done(make([]contract.WriteVerdict, len(all)))
 	}
 }
 
-// verdicts sends writes to a leader. Without its answer, each verdict is [leader.WriteAgain].
-func (w *Runner) verdicts(partition uint32, all []leader.Writes) []leader.WriteVerdict {
+// verdicts sends writes to a leader. Without its answer, each verdict is [contract.WriteAgain].
+func (w *Runner) verdicts(partition uint32, all []contract.Writes) []contract.WriteVerdict {
 	answer, err := w.askWrites(partition, all)
 	if err != nil || len(answer.Verdicts) != len(all) {
 		w.cfg.Log.Debug("no leader took the items of streams; they are sent again", "partition", partition, "error", err)
-		return make([]leader.WriteVerdict, len(all))
+		return make([]contract.WriteVerdict, len(all))
 	}
 	w.mu.Lock()
 	deposed := answer.Epoch < w.partitions[partition].epoch
 	w.mu.Unlock()
 	for i, verdict := range answer.Verdicts {
-		if deposed && verdict != leader.WriteStored { // only a commit is true whoever reports it
-			answer.Verdicts[i] = leader.WriteAgain
+		if deposed && verdict != contract.WriteStored { // only a commit is true whoever reports it
+			answer.Verdicts[i] = contract.WriteAgain
 		}
 	}
 	return answer.Verdicts
 }
 
-func (w *Runner) askWrites(partition uint32, all []leader.Writes) (answer writesAnswer, err error) {
+func (w *Runner) askWrites(partition uint32, all []contract.Writes) (answer writesAnswer, err error) {
 	ctx, cancel := context.WithTimeout(w.cfg.Ctx, resultPatience)
 	defer cancel()
 	w.mu.Lock()
@@ -93,13 +94,13 @@ func (w *Runner) askWrites(partition uint32, all []leader.Writes) (answer writes
 }
 
 // writeHere passes writes to a leader on this node and waits for its answer.
-func writeHere(ctx context.Context, l *leader.Leader, epoch uint64, all []leader.Writes) (writesAnswer, error) {
+func writeHere(ctx context.Context, l *leader.Leader, epoch uint64, all []contract.Writes) (writesAnswer, error) {
 	type said struct {
-		verdicts []leader.WriteVerdict
+		verdicts []contract.WriteVerdict
 		err      error
 	}
 	answered := make(chan said, 1)
-	l.WriteStreams(all, func(verdicts []leader.WriteVerdict, err error) { answered <- said{verdicts, err} })
+	l.WriteStreams(all, func(verdicts []contract.WriteVerdict, err error) { answered <- said{verdicts, err} })
 	select {
 	case s := <-answered:
 		return writesAnswer{epoch, s.verdicts}, s.err

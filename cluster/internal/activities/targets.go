@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -38,7 +39,7 @@ type target struct {
 	limited      map[string]time.Time // likewise by activity or task hub, for those that have reached their limits
 	overdue      map[string]int       // functions that run on after their attempt, as last heard
 	offers       offerWindows
-	queue        []leader.ActivityTask
+	queue        []contract.ActivityTask
 	sending      bool
 	sendingBytes int // of the large inputs in the queue and on their way
 	workers      targetWorkers
@@ -107,7 +108,7 @@ func (t *target) slotsFor(u slots.User, spare, others int) int {
 }
 
 // refused notes why a node did not take an attempt.
-func (t *target) refused(v verdict, task leader.ActivityTask, a *dispatched) {
+func (t *target) refused(v verdict, task contract.ActivityTask, a *dispatched) {
 	if task.ForGoWorker && v != verdictHubFull {
 		return // see goRefused
 	}
@@ -125,7 +126,7 @@ func (t *target) refused(v verdict, task leader.ActivityTask, a *dispatched) {
 }
 
 // took notes that a node has taken an attempt, so its limits had room.
-func (t *target) took(task leader.ActivityTask) {
+func (t *target) took(task contract.ActivityTask) {
 	delete(t.limited, hubScope(task.Attempt.Hub))
 	if task.ForGoWorker {
 		delete(t.goHolds, goWorkOf(userOf(&task), task.Options))
@@ -159,7 +160,7 @@ func (d *Dispatcher) SetTarget(name peer.NodeID, offer Offer) {
 		t = newTarget(name)
 		d.targets[name] = t
 	}
-	var unsent []leader.AttemptID
+	var unsent []contract.AttemptID
 	if t.process != offer.Process {
 		t.fullUntil, t.full, t.avoided, unsent = time.Time{}, false, false, d.recall(t)
 		clear(t.holds)
@@ -178,7 +179,7 @@ func (d *Dispatcher) SetTarget(name peer.NodeID, offer Offer) {
 // attempts that it ran are lost.
 func (d *Dispatcher) RemoveTarget(name peer.NodeID, dead bool) {
 	d.mu.Lock()
-	var lost, unsent []leader.AttemptID
+	var lost, unsent []contract.AttemptID
 	if dead {
 		if t := d.targets[name]; t != nil {
 			unsent = d.recall(t)
@@ -408,7 +409,7 @@ func withReason(err error, reason string) error {
 }
 
 // Node implements [leader.Dispatcher].
-func (d *Dispatcher) Node(attempt leader.AttemptID) string {
+func (d *Dispatcher) Node(attempt contract.AttemptID) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if s := d.searches.all[attempt]; s != nil {

@@ -3,16 +3,16 @@ package activities
 import (
 	"testing"
 
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/wiretest"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestWireNames(t *testing.T) {
 	wiretest.CheckNames(t, map[string]any{
-		"activities to run":     []leader.ActivityTask{},
+		"activities to run":     []contract.ActivityTask{},
 		"stamp of activities":   runStamp{},
 		"answer to activities":  runAnswer{},
-		"attempts":              []leader.AttemptID{},
+		"attempts":              []contract.AttemptID{},
 		"survey":                surveyRequest{},
 		"cancellation":          cancellation{},
 		"answer to a survey":    surveyAnswer{},

@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // A worker of the Durable Task protocol cannot claim its attempts at another node. Instead, the other nodes are
@@ -14,7 +14,7 @@ import (
 
 // witnessed returns the matching attempts of which this node is a witness. Call it before you look at the runner's
 // attempts, because a result moves there.
-func (c *Config) witnessed(match func(leader.AttemptID) bool) []local.Witnessed {
+func (c *Config) witnessed(match func(contract.AttemptID) bool) []local.Witnessed {
 	if c.Witnessed == nil {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (s *search) prolong(witnesses []local.Witnessed) {
 
 // adoptWitnessed begins a search for each attempt whose node has not answered a survey, and returns these attempts.
 // answered has the processes that have.
-func (d *Dispatcher) adoptWitnessed(all []local.Witnessed, answered []uint64) (ids []leader.AttemptID) {
+func (d *Dispatcher) adoptWitnessed(all []local.Witnessed, answered []uint64) (ids []contract.AttemptID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, w := range all {
@@ -83,7 +83,7 @@ func (g *restartGrace) awaited() []history.TaskHub {
 }
 
 // beating returns the attempts of the awaited task hubs that send heartbeats.
-func (g *restartGrace) beating(witnessed map[leader.AttemptID][]local.Witnessed) (all []local.Witnessed) {
+func (g *restartGrace) beating(witnessed map[contract.AttemptID][]local.Witnessed) (all []local.Witnessed) {
 	for id, witnesses := range witnessed {
 		if i := slices.IndexFunc(witnesses, func(w local.Witnessed) bool { return w.Beats }); i >= 0 && g != nil && slices.Contains(g.hubs, id.Hub) {
 			all = append(all, witnesses[i])
@@ -94,11 +94,11 @@ func (g *restartGrace) beating(witnessed map[leader.AttemptID][]local.Witnessed)
 
 // TakeResult keeps the result of an attempt that another node has given to a worker, until a leader has recorded or
 // refused it. It returns false if this node sends nothing any more, or has no room for another claim.
-func (w *Runner) TakeResult(result leader.ActivityResult, claimed bool) bool {
+func (w *Runner) TakeResult(result contract.ActivityResult, claimed bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if id := result.Attempt; !w.stopped && w.attempts[id] == nil {
-		a := &attempt{task: leader.ActivityTask{Attempt: id, ForWorker: true}, result: &result, cancel: func(error) {}}
+		a := &attempt{task: contract.ActivityTask{Attempt: id, ForWorker: true}, result: &result, cancel: func(error) {}}
 		if claimed {
 			if w.lent.claimedBytes[id.Hub]+claimBytes(&a.task) > maxClaimedBytes {
 				return false

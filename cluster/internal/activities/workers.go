@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -42,7 +43,7 @@ func (d *Dispatcher) boundInGo(m *demand) bool {
 }
 
 // RunsInGo implements [leader.Config].RunsInGo.
-func (d *Dispatcher) RunsInGo(id leader.AttemptID) bool {
+func (d *Dispatcher) RunsInGo(id contract.AttemptID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a := d.attempts[id]
@@ -144,7 +145,7 @@ type lentAttempts struct {
 func (l *lentAttempts) full() bool { return l.ended-l.endedClaims >= maxLentResults }
 
 // lend passes an attempt on to a worker. Call with mu held.
-func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTask) verdict {
+func (w *Runner) lend(from peer.NodeID, p *workPartition, task contract.ActivityTask) verdict {
 	if refusal := w.crowds(from, &task); refusal != 0 {
 		return refusal
 	}
@@ -155,7 +156,7 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTa
 	a := &attempt{task: task, limits: limits}
 	var cancel func()
 	if !w.refusesAll() && !w.lent.full() {
-		cancel = w.cfg.TakeByWorker(task, func(result leader.ActivityResult, returned <-chan struct{}) {
+		cancel = w.cfg.TakeByWorker(task, func(result contract.ActivityResult, returned <-chan struct{}) {
 			if returned == nil {
 				w.finish(a, result, nil)
 			} else {
@@ -188,7 +189,7 @@ func (w *Runner) WorkersHaveRoom() {
 }
 
 // lentAmong returns those of the attempts that workers run.
-func (w *Runner) lentAmong(ids []leader.AttemptID) (lent []leader.AttemptID) {
+func (w *Runner) lentAmong(ids []contract.AttemptID) (lent []contract.AttemptID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range ids {

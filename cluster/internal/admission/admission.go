@@ -7,18 +7,18 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // router is the part of a [route.Router] that a gate needs.
 type router interface {
 	Find(partition uint32) (peer.NodeID, bool)
-	CountHubs(context.Context, *layout.Layout, history.TaskHub) (map[history.TaskHub]leader.HubCount, error)
+	CountHubs(context.Context, *layout.Layout, history.TaskHub) (map[history.TaskHub]api.HubCount, error)
 }
 
 // Gate decides whether clients may start orchestrations in task hubs that have limits. It is safe
@@ -56,7 +56,7 @@ type admitted struct {
 }
 
 // methodAdmit asks the node that decides for a task hub. The answer is nil if the start is admitted.
-var methodAdmit = rpc.Declare[history.TaskHub, *leader.LimitError]("hub/admit", rpc.Verbatim.AnsweredIn(rpc.Msgpack))
+var methodAdmit = rpc.Declare[history.TaskHub, *api.LimitError]("hub/admit", rpc.Verbatim.AnsweredIn(rpc.Msgpack))
 
 const (
 	// Patience is how long a node waits for the one that decides.
@@ -84,11 +84,11 @@ func New(self peer.NodeID, endpoint *rpc.Endpoint, router router, layouts *local
 }
 
 // Check returns why the next start in a task hub is refused; nil if it is not.
-func (a *Gate) Check(ctx context.Context, hub history.TaskHub) *leader.LimitError {
+func (a *Gate) Check(ctx context.Context, hub history.TaskHub) *api.LimitError {
 	settings := a.layouts.Hub(hub)
 	limits := settings.Limits
 	if settings.Deleted {
-		return &leader.LimitError{Limit: "it is being deleted", RetryAfter: openRetry}
+		return &api.LimitError{Limit: "it is being deleted", RetryAfter: openRetry}
 	}
 	if !limits.LimitStarts() {
 		return nil
@@ -108,12 +108,12 @@ func (a *Gate) Check(ctx context.Context, hub history.TaskHub) *leader.LimitErro
 
 // Serve decides for other nodes.
 func (a *Gate) Serve() {
-	methodAdmit.Handle(a.rpc, func(ctx context.Context, _ peer.NodeID, hub history.TaskHub) (*leader.LimitError, error) {
+	methodAdmit.Handle(a.rpc, func(ctx context.Context, _ peer.NodeID, hub history.TaskHub) (*api.LimitError, error) {
 		return a.decide(ctx, hub, a.layouts.Hub(hub).Limits), nil
 	})
 }
 
-func (a *Gate) decide(ctx context.Context, hub history.TaskHub, limits history.HubLimits) *leader.LimitError {
+func (a *Gate) decide(ctx context.Context, hub history.TaskHub, limits history.HubLimits) *api.LimitError {
 	a.mu.Lock()
 	h := a.hubs[hub]
 	if h == nil {
@@ -124,7 +124,7 @@ func (a *Gate) decide(ctx context.Context, hub history.TaskHub, limits history.H
 		a.hubs[hub] = h
 	}
 	a.mu.Unlock()
-	return h.admit(time.Now(), limits, func() (leader.HubCount, error) {
+	return h.admit(time.Now(), limits, func() (api.HubCount, error) {
 		ctx, cancel := context.WithTimeout(ctx, Patience)
 		defer cancel()
 		counts, err := a.router.CountHubs(ctx, a.layouts.Current(), hub)
@@ -134,7 +134,7 @@ func (a *Gate) decide(ctx context.Context, hub history.TaskHub, limits history.H
 
 // admit admits a start, or says why not. count counts the orchestrations. A start waits for the count of
 // another one only if the last count is old, or would refuse it.
-func (h *admitted) admit(now time.Time, limits history.HubLimits, count func() (leader.HubCount, error)) *leader.LimitError {
+func (h *admitted) admit(now time.Time, limits history.HubLimits, count func() (api.HubCount, error)) *api.LimitError {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.counting == nil && h.countAgain(now, limits) {
@@ -145,10 +145,10 @@ func (h *admitted) admit(now time.Time, limits history.HubLimits, count func() (
 		h.mu.Lock()
 	}
 	if most := int64(limits.OpenInstances); most > 0 && h.open >= most {
-		return &leader.LimitError{Limit: fmt.Sprintf("its limit is %d open orchestrations (open-instances)", most), RetryAfter: openRetry}
+		return &api.LimitError{Limit: fmt.Sprintf("its limit is %d open orchestrations (open-instances)", most), RetryAfter: openRetry}
 	}
 	if most := limits.StoredBytes; most > 0 && h.bytes >= most {
-		return &leader.LimitError{Limit: fmt.Sprintf("it has stored %d bytes, and its limit is %d (stored-bytes)", h.bytes, most), RetryAfter: bytesRetry}
+		return &api.LimitError{Limit: fmt.Sprintf("it has stored %d bytes, and its limit is %d (stored-bytes)", h.bytes, most), RetryAfter: bytesRetry}
 	}
 	if rate := float64(limits.StartsPerSecond); rate > 0 {
 		if now.After(h.refilled) { // later starts may have overtaken this one
@@ -157,7 +157,7 @@ func (h *admitted) admit(now time.Time, limits history.HubLimits, count func() (
 		h.starts = min(rate, h.starts)
 		if h.starts < 1 {
 			after := time.Duration(math.Ceil((1 - h.starts) / rate * float64(time.Second)))
-			return &leader.LimitError{Limit: fmt.Sprintf("its limit is %d starts a second (starts-per-second)", limits.StartsPerSecond), RetryAfter: after}
+			return &api.LimitError{Limit: fmt.Sprintf("its limit is %d starts a second (starts-per-second)", limits.StartsPerSecond), RetryAfter: after}
 		}
 		h.starts--
 	}
@@ -166,7 +166,7 @@ func (h *admitted) admit(now time.Time, limits history.HubLimits, count func() (
 }
 
 // recount counts the orchestrations. That asks all partitions, so it releases mu meanwhile. Call with mu held.
-func (h *admitted) recount(now time.Time, count func() (leader.HubCount, error)) {
+func (h *admitted) recount(now time.Time, count func() (api.HubCount, error)) {
 	before := h.open
 	h.counting = make(chan struct{})
 	h.mu.Unlock()

@@ -6,15 +6,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // slowHub is a task hub whose counts end when the test says so.
 type slowHub struct {
 	admitted
 	limits                history.HubLimits
-	answers               chan leader.HubCount
+	answers               chan api.HubCount
 	counts, taken, denied atomic.Int32
 }
 
@@ -22,7 +22,7 @@ type slowHub struct {
 func (h *slowHub) start(at time.Time, starts int) {
 	for range starts {
 		go func() {
-			refusal := h.admit(at, h.limits, func() (leader.HubCount, error) {
+			refusal := h.admit(at, h.limits, func() (api.HubCount, error) {
 				h.counts.Add(1)
 				return <-h.answers, nil
 			})
@@ -36,7 +36,7 @@ func (h *slowHub) start(at time.Time, starts int) {
 	synctest.Wait()
 }
 
-func (h *slowHub) answer(c leader.HubCount) {
+func (h *slowHub) answer(c api.HubCount) {
 	h.answers <- c
 	synctest.Wait()
 }
@@ -50,28 +50,28 @@ func (h *slowHub) want(t *testing.T, counts, taken, denied int32) {
 
 func TestStartsDuringACount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &slowHub{limits: history.HubLimits{OpenInstances: 10, StoredBytes: 1000}, answers: make(chan leader.HubCount)}
+		h := &slowHub{limits: history.HubLimits{OpenInstances: 10, StoredBytes: 1000}, answers: make(chan api.HubCount)}
 		now := time.Now()
 		h.start(now, 3) // all wait for the first count
 		h.want(t, 1, 0, 0)
-		h.answer(leader.HubCount{Open: 2})
+		h.answer(api.HubCount{Open: 2})
 		h.want(t, 1, 3, 0)
 
 		now = now.Add(bytesFor)
 		h.start(now, 9) // one counts, five fit the last count, and three wait for the new one
 		h.want(t, 2, 8, 0)
-		h.answer(leader.HubCount{Open: 3}) // with those five, there is room for two
+		h.answer(api.HubCount{Open: 3}) // with those five, there is room for two
 		h.want(t, 2, 10, 2)
 	})
 }
 
 func TestAnOldCountAdmitsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &slowHub{limits: history.HubLimits{StoredBytes: 1000}, answers: make(chan leader.HubCount)}
+		h := &slowHub{limits: history.HubLimits{StoredBytes: 1000}, answers: make(chan api.HubCount)}
 		h.start(time.Now(), 1)
-		h.answer(leader.HubCount{})
+		h.answer(api.HubCount{})
 		h.start(time.Now().Add(time.Hour), 5)
-		h.answer(leader.HubCount{Bytes: 1000})
+		h.answer(api.HubCount{Bytes: 1000})
 		h.want(t, 2, 1, 5)
 	})
 }
@@ -79,13 +79,13 @@ func TestAnOldCountAdmitsNothing(t *testing.T) {
 // The start that counts is decided after later ones. It must not turn the clock of the rate back.
 func TestACountAddsNothingToTheRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &slowHub{limits: history.HubLimits{StoredBytes: 1000, StartsPerSecond: 4}, answers: make(chan leader.HubCount)}
+		h := &slowHub{limits: history.HubLimits{StoredBytes: 1000, StartsPerSecond: 4}, answers: make(chan api.HubCount)}
 		h.start(time.Now(), 1)
-		h.answer(leader.HubCount{})
+		h.answer(api.HubCount{})
 		h.start(time.Now().Add(bytesFor), 1)
 		later := time.Now().Add(bytesFor + 900*time.Millisecond)
 		h.start(later, 1)
-		h.answer(leader.HubCount{})
+		h.answer(api.HubCount{})
 		h.start(later, 5)
 		h.want(t, 2, 5, 3)
 	})

@@ -16,11 +16,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/agekeys"
 	"github.com/reprise-run/reprise/internal/eventjson"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Writer writes ended instances to files, before retention purges them. A file has one line for each
@@ -31,8 +31,8 @@ import (
 // own disk instead.
 type Writer struct {
 	Leader interface {
-		Status(context.Context, leader.StatusRequest) (leader.Instance, error)
-		History(context.Context, leader.HistoryRequest) (leader.HistoryPage, error)
+		Status(context.Context, api.StatusRequest) (api.Instance, error)
+		History(context.Context, api.HistoryRequest) (api.HistoryPage, error)
 	}
 	Partition uint32
 	Epoch     uint64
@@ -65,7 +65,7 @@ type archivedEvent struct {
 
 // Write writes instances of the same task hub to a directory or to object storage. A file has its name only when it is
 // complete and on the disk.
-func (a Writer) Write(ctx context.Context, place string, settings history.HubSettings, instances []leader.InstanceRef) error {
+func (a Writer) Write(ctx context.Context, place string, settings history.HubSettings, instances []api.InstanceRef) error {
 	if settings.Archive != place { // then its keys are not those for this place
 		return errors.New("the archive of the task hub has just changed")
 	}
@@ -97,7 +97,7 @@ func (a Writer) suffix(keys agekeys.Recipients) string {
 }
 
 // save writes instances to a new file below a directory.
-func (a Writer) save(ctx context.Context, dir string, keys agekeys.Recipients, instances []leader.InstanceRef) error {
+func (a Writer) save(ctx context.Context, dir string, keys agekeys.Recipients, instances []api.InstanceRef) error {
 	if _, err := os.Stat(dir); err != nil {
 		return fmt.Errorf("%w; make the directory, or mount the disk that belongs there", err)
 	}
@@ -143,7 +143,7 @@ func createPart(dir string, now time.Time, suffix string) (f *os.File, name stri
 }
 
 // writeFile writes the content of a file.
-func (a Writer) writeFile(ctx context.Context, w io.Writer, keys agekeys.Recipients, instances iter.Seq[leader.InstanceRef]) error {
+func (a Writer) writeFile(ctx context.Context, w io.Writer, keys agekeys.Recipients, instances iter.Seq[api.InstanceRef]) error {
 	if len(keys.Names) == 0 {
 		return a.writeCompressed(ctx, w, instances)
 	}
@@ -154,7 +154,7 @@ func (a Writer) writeFile(ctx context.Context, w io.Writer, keys agekeys.Recipie
 	return errors.Join(a.writeCompressed(ctx, encrypted, instances), encrypted.Close())
 }
 
-func (a Writer) writeCompressed(ctx context.Context, w io.Writer, instances iter.Seq[leader.InstanceRef]) error {
+func (a Writer) writeCompressed(ctx context.Context, w io.Writer, instances iter.Seq[api.InstanceRef]) error {
 	z := gzip.NewWriter(w)
 	for ref := range instances {
 		if err := a.writeInstance(ctx, z, ref); err != nil {
@@ -165,9 +165,9 @@ func (a Writer) writeCompressed(ctx context.Context, w io.Writer, instances iter
 }
 
 // writeInstance writes the line of an instance. One that is gone has none.
-func (a Writer) writeInstance(ctx context.Context, w io.Writer, ref leader.InstanceRef) error {
-	in, err := a.Leader.Status(ctx, leader.StatusRequest{Instance: ref, Payloads: true})
-	if errors.Is(err, leader.ErrNotFound) {
+func (a Writer) writeInstance(ctx context.Context, w io.Writer, ref api.InstanceRef) error {
+	in, err := a.Leader.Status(ctx, api.StatusRequest{Instance: ref, Payloads: true})
+	if errors.Is(err, api.ErrNotFound) {
 		return nil
 	}
 	if err != nil {
@@ -188,7 +188,7 @@ func (a Writer) writeInstance(ctx context.Context, w io.Writer, ref leader.Insta
 		return err
 	}
 	next := append(line[:len(line)-1], `,"history":[`...)
-	req, position := leader.HistoryRequest{Instance: ref, Execution: in.Execution}, 0
+	req, position := api.HistoryRequest{Instance: ref, Execution: in.Execution}, 0
 	for {
 		page, err := a.Leader.History(ctx, req)
 		if err != nil {

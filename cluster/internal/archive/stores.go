@@ -10,11 +10,11 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/agekeys"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/pieces"
 	"github.com/reprise-run/reprise/internal/storeretry"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -65,7 +65,7 @@ func (s *Stores) at(address string) (store, error) {
 }
 
 // upload writes instances to as many files as their size needs. Only a very large instance makes one of several pieces.
-func (a Writer) upload(ctx context.Context, address string, keys agekeys.Recipients, instances []leader.InstanceRef) error {
+func (a Writer) upload(ctx context.Context, address string, keys agekeys.Recipients, instances []api.InstanceRef) error {
 	to, err := a.Stores.at(address)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (a Writer) upload(ctx context.Context, address string, keys agekeys.Recipie
 		now := time.Now().UTC()
 		// A store replaces an object of the same name, so a part of the name is random.
 		file := &pieces.Writer{Name: folder(instances[0].Hub, now) + "/" + now.Format(timeOfDay) + "-" + rand.Text()[:12] + a.suffix(keys), Put: put}
-		untilLarge := func(yield func(leader.InstanceRef) bool) {
+		untilLarge := func(yield func(api.InstanceRef) bool) {
 			for len(instances) > 0 && !file.Large() && yield(instances[0]) {
 				instances = instances[1:]
 			}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/fields"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -42,7 +42,7 @@ func (d *drop) work() history.Work { return history.Work{Hub: d.Hub, Kind: d.Kin
 
 // checkDrop notes if the code that has got an attempt drops a field of its input. Under load it checks a sample.
 // Only a program of release 0.6 can do that; see [history.Inputs].Checked.
-func (r *Router) checkDrop(c *call, got binder, task *leader.ActivityTask) {
+func (r *Router) checkDrop(c *call, got binder, task *contract.ActivityTask) {
 	if got.Inputs.Checked {
 		return
 	}

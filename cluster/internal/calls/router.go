@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -122,7 +123,7 @@ func (r *Router) wakeAfterStart() {
 }
 
 // Dispatch implements [leader.Dispatcher].
-func (r *Router) Dispatch(task leader.ActivityTask) bool {
+func (r *Router) Dispatch(task contract.ActivityTask) bool {
 	c, choose := r.callOf(task.Work(), task.Options, task.Home)
 	if !choose {
 		taken := r.Dispatcher.Dispatch(task)
@@ -158,7 +159,7 @@ func (r *Router) Dispatch(task leader.ActivityTask) bool {
 
 // inOrder returns the labels to try for an attempt; "" stands for all code. Every second attempt prefers other releases,
 // because one of them may be repaired. After an unread input or a crash, all have the same chance.
-func (ch choice) inOrder(task *leader.ActivityTask) []string {
+func (ch choice) inOrder(task *contract.ActivityTask) []string {
 	switch {
 	case ch.isFree():
 		return []string{""}

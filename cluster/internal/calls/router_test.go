@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -75,7 +76,7 @@ func (f *fleet) restart() {
 	f.router.Changed()
 }
 
-func (f *fleet) Dispatch(task leader.ActivityTask) bool {
+func (f *fleet) Dispatch(task contract.ActivityTask) bool {
 	code, narrowed := task.Options.Nodes[history.CodeLabel]
 	if !narrowed {
 		code = "any"
@@ -100,8 +101,8 @@ func (f *fleet) want(caller string, want ...string) {
 	}
 	for i := range want {
 		f.got = ""
-		f.router.Dispatch(leader.ActivityTask{
-			Attempt: leader.AttemptID{Hub: "shop"}, Name: "charge", Orchestrator: "order", Number: i + 1, Input: []byte(f.input),
+		f.router.Dispatch(contract.ActivityTask{
+			Attempt: contract.AttemptID{Hub: "shop"}, Name: "charge", Orchestrator: "order", Number: i + 1, Input: []byte(f.input),
 			Options: options,
 		})
 		got = append(got, f.got)
@@ -400,7 +401,7 @@ func TestDropsAreShownForADayAcrossRestarts(t *testing.T) {
 func TestOneReleaseStoresAndAllocatesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, "v1")
-		task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: "shop"}, Name: "charge", Input: []byte(`{"Cents":5}`), Options: &history.TaskOptions{}}
+		task := contract.ActivityTask{Attempt: contract.AttemptID{Hub: "shop"}, Name: "charge", Input: []byte(`{"Cents":5}`), Options: &history.TaskOptions{}}
 		for range 2 * checkBurst / checkPause {
 			f.router.Dispatch(task)
 		}

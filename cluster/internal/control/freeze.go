@@ -7,12 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var methodFreeze = rpc.Declare[freezeRequest, rpc.None]("cluster/freeze", rpc.JSON)
@@ -60,7 +60,7 @@ func (c *Control) SpreadFreeze(ctx context.Context, l *layout.Layout) (waitsFor 
 	var asked sync.WaitGroup
 	for i, p := range l.Partitions {
 		asked.Go(func() {
-			switch answer, err := route.FollowFreeze.Read(ctx, c.cfg.Router, leader.FreezeRequest{Partition: p.ID, State: l.Freeze}); {
+			switch answer, err := route.FollowFreeze.Read(ctx, c.cfg.Router, api.FreezeRequest{Partition: p.ID, State: l.Freeze}); {
 			case err != nil:
 				each[i] = []string{fmt.Sprintf("partition %d does not answer: %v", p.ID, err)}
 			case answer.State != l.Freeze:

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The settings of task hubs are part of the layout: every node has them, and only the leader of the
@@ -85,7 +85,7 @@ func (s *System) changeHub(ctx context.Context, cluster string, hub history.Task
 	var refused error
 	_, err := s.Change(ctx, func(l *layout.Layout) *layout.Layout {
 		if l.Freeze.Stage != freeze.Thawed {
-			refused = leader.ErrFrozen
+			refused = api.ErrFrozen
 			return l
 		}
 		next, err := with(l)

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Explainer adds to the status of a run what the hosts have to do with its wait. Leaders do not know which workers are
@@ -36,7 +36,7 @@ func NewExplainer(h *Hosts) *Explainer {
 const maxNamedWorkers = 10
 
 // Instance returns a status that says what workers have to do with the instance.
-func (ex *Explainer) Instance(in leader.Instance, hints NameHints) leader.Instance {
+func (ex *Explainer) Instance(in api.Instance, hints NameHints) api.Instance {
 	if in.Status.Ended() {
 		return in
 	}
@@ -65,7 +65,7 @@ func (ex *Explainer) Instance(in leader.Instance, hints NameHints) leader.Instan
 }
 
 // EntityCauses returns the causes of an entity, and the workers that can continue it.
-func (ex *Explainer) EntityCauses(ref leader.InstanceRef, causes []history.Cause) ([]history.Cause, []string) {
+func (ex *Explainer) EntityCauses(ref api.InstanceRef, causes []history.Cause) ([]history.Cause, []string) {
 	name, _ := ref.ID.Entity()
 	work := history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}
 	var named []string

@@ -13,12 +13,13 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/reason"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Code is the user's code that this process binds. It runs orchestrators, activities and entities, unless preflight
@@ -92,7 +93,7 @@ func (c *Code) Binds(activity string) bool {
 }
 
 // Start starts an attempt of an activity.
-func (c *Code) Start(ctx context.Context, task leader.ActivityTask, beat func(history.Payload), ended func(leader.ActivityResult, <-chan struct{})) {
+func (c *Code) Start(ctx context.Context, task contract.ActivityTask, beat func(history.Payload), ended func(contract.ActivityResult, <-chan struct{})) {
 	c.activities.Start(ctx, task, beat, ended)
 }
 
@@ -100,15 +101,15 @@ func (c *Code) Start(ctx context.Context, task leader.ActivityTask, beat func(hi
 func (c *Code) Abandoned() int { return c.activities.Abandoned() + c.AbandonedLocals() }
 
 // Operations implements [leader.EntityExecutor].
-func (c *Code) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+func (c *Code) Operations(ctx context.Context, req contract.EntityRequest) (history.Batch, error) {
 	if c.withholds("@" + req.Name) {
-		return history.Batch{}, leader.ErrWithheld
+		return history.Batch{}, contract.ErrWithheld
 	}
 	if !c.Warden.Watches() {
 		return c.entities.Operations(ctx, req)
 	}
 	if _, bound := c.Registry.Entity(req.Name); !bound {
-		return history.Batch{}, leader.ErrUnbound
+		return history.Batch{}, contract.ErrUnbound
 	}
 	return c.Warden.Operations(ctx, suspects.Host{}, req, c.entities.Operations)
 }
@@ -166,12 +167,12 @@ func (c *Code) DescribeWithheld() (all []string) {
 }
 
 // Episode implements [leader.Executor].
-func (c *Code) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+func (c *Code) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	if c.withholds(req.Name) {
-		return history.Episode{}, leader.ErrWithheld
+		return history.Episode{}, contract.ErrWithheld
 	}
 	if c.HasYielded(history.Work{Hub: req.Key.Hub, Kind: history.OrchestratorWork, Name: req.Name}) {
-		return history.Episode{}, leader.ErrUnbound
+		return history.Episode{}, contract.ErrUnbound
 	}
 	if !c.Warden.Watches() { // with the large frame of watchedEpisode, the stack would have to grow
 		return c.Orchestrators.Episode(ctx, req)
@@ -180,7 +181,7 @@ func (c *Code) Episode(ctx context.Context, req leader.EpisodeRequest) (history.
 }
 
 // watchedEpisode runs an episode, unless that may end the process.
-func (c *Code) watchedEpisode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+func (c *Code) watchedEpisode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	run := func() (history.Episode, error) { return c.Orchestrators.Episode(ctx, req) }
 	if !c.bindsOrchestrator(&req) {
 		return run()
@@ -188,20 +189,20 @@ func (c *Code) watchedEpisode(ctx context.Context, req leader.EpisodeRequest) (h
 	return c.Warden.Episode(ctx, suspects.Host{}, &req, run)
 }
 
-func (c *Code) bindsOrchestrator(req *leader.EpisodeRequest) bool {
+func (c *Code) bindsOrchestrator(req *contract.EpisodeRequest) bool {
 	_, err := c.Registry.OrchestratorOf(req.Name, req.Version)
 	return err == nil
 }
 
 // Query implements [leader.Executor].
-func (c *Code) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {
+func (c *Code) Query(ctx context.Context, q contract.Inquiry) (api.QueryAnswer, error) {
 	if c.withholds(q.Execution.Name) {
-		return leader.QueryAnswer{}, leader.ErrWithheld
+		return api.QueryAnswer{}, contract.ErrWithheld
 	}
 	if c.HasYielded(history.Work{Hub: q.Execution.Key.Hub, Kind: history.OrchestratorWork, Name: q.Execution.Name}) {
-		return leader.QueryAnswer{}, leader.ErrUnbound
+		return api.QueryAnswer{}, contract.ErrUnbound
 	}
-	run := func() (leader.QueryAnswer, error) { return c.Orchestrators.Query(ctx, q) }
+	run := func() (api.QueryAnswer, error) { return c.Orchestrators.Query(ctx, q) }
 	if !c.Warden.Watches() || !c.bindsOrchestrator(&q.Execution) {
 		return run()
 	}

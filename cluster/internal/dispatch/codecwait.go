@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var methodCodecWait = rpc.Declare[[]byte, []byte](executor.MethodCodecWait, rpc.Verbatim)
@@ -21,7 +21,7 @@ const (
 )
 
 // CodecWait asks the node or the worker of a running attempt; see [why.Facts]. An error means that it is not known.
-func (h *Hosts) CodecWait(ctx context.Context, ref leader.InstanceRef, c history.Cause, w *history.Worker) string {
+func (h *Hosts) CodecWait(ctx context.Context, ref api.InstanceRef, c history.Cause, w *history.Worker) string {
 	ctx, cancel := context.WithTimeout(ctx, codecWaitTimeout)
 	defer cancel()
 	key := []byte(executor.CodecWaitKey(ref.Hub, ref.ID, *c.Task))

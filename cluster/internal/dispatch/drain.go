@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -123,13 +124,13 @@ type entityExecutor struct{ hosts *Hosts }
 func (h *Hosts) EntityExecutor() leader.EntityExecutor { return entityExecutor{h} }
 
 // Operations implements [leader.EntityExecutor].
-func (e entityExecutor) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+func (e entityExecutor) Operations(ctx context.Context, req contract.EntityRequest) (history.Batch, error) {
 	batch, err := e.hosts.Executor.Operations(ctx, req)
 	if unfit, ok := errors.AsType[*history.UnfitError](err); ok && unfit.Kind != history.UnfitState { // which never fails
 		untried := slices.DeleteFunc(e.hosts.drainedNodesWithOwnCode(history.Work{Kind: history.EntityWork, Name: req.Name}),
 			func(node string) bool { return node == string(e.hosts.self) })
 		if len(untried) > 0 {
-			return history.Batch{}, leader.ErrUnbound
+			return history.Batch{}, contract.ErrUnbound
 		}
 	}
 	return batch, err

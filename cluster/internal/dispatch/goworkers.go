@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // ConnectGoWorker is not for users. It serves a worker of package worker until that is gone, and returns the reason.
@@ -36,7 +36,7 @@ func (h *Hosts) newGateway() *gateway.Gateway {
 			m, _ := h.members.Get(h.self)
 			return m.APIAddr
 		},
-		Write: func(all []leader.Writes, done func([]leader.WriteVerdict)) { h.Runner.WriteStreams(all, done) },
+		Write: func(all []contract.Writes, done func([]contract.WriteVerdict)) { h.Runner.WriteStreams(all, done) },
 	})
 }
 
@@ -86,7 +86,7 @@ func (h *Hosts) noteGoWorkers() {
 }
 
 // adopt is there because the gateway is made before the runner.
-func (h *Hosts) adopt(w *history.Worker, tasks []leader.ActivityTask, lease gateway.Leaser) bool {
+func (h *Hosts) adopt(w *history.Worker, tasks []contract.ActivityTask, lease gateway.Leaser) bool {
 	return h.Runner.Adopt(w, tasks, lease)
 }
 

@@ -15,10 +15,10 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/replay"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -99,7 +99,7 @@ func (p *preflight) checkAll(ctx context.Context) error {
 	var errs []error // one unreadable history must not hold up other names
 	for _, name := range slices.Clone(p.left) {
 		switch report, err := p.guardedCheck(ctx, source, name); {
-		case errors.Is(err, leader.ErrEndsProcess):
+		case errors.Is(err, contract.ErrEndsProcess):
 			h.code.withhold(name, "the check is "+err.Error())
 		case err != nil:
 			errs = append(errs, err)

@@ -6,19 +6,19 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // IsIdleTimer reports whether a cause is a timer that lets no code go on. One at the last time, as that of
 // WaitUntilCanceled, is never due, and that of the deadline cancels.
-func IsIdleTimer(c history.Cause, in leader.Instance) bool {
+func IsIdleTimer(c history.Cause, in api.Instance) bool {
 	return c.Kind == history.WaitsForTimer && (c.Until.Equal(history.LastTime) || c.Until.Equal(in.Deadline))
 }
 
 // withReasons applies [Explainer.withReason] to a status.
-func (ex *Explainer) withReasons(work history.Work, in leader.Instance, hints NameHints) leader.Instance {
+func (ex *Explainer) withReasons(work history.Work, in api.Instance, hints NameHints) api.Instance {
 	in.Causes, in.Waiting = slices.Clone(in.Causes), slices.Clone(in.Waiting)
 	for i, c := range in.Causes {
 		if in.Causes[i] = ex.withReason(work, c, hints); c.Kind == history.WaitsForCode && c.State == history.CodeUnbound {

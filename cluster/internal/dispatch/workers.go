@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // ConnectWorker serves a worker of the Durable Task protocol; see [workers.Pool.Connect].
@@ -52,7 +52,7 @@ func (h *Hosts) newWorkerParts() {
 		ActivityGrace: h.cfg.WorkerActivityGrace, StepTimeout: h.cfg.WorkerStepTimeout, ActivityTimeout: h.cfg.WorkerActivityTimeout,
 		Processes: h.members.Processes, Gone: h.members.Gone, BoundInGo: h.MayBind, Drained: h.Drains.Has, RPC: h.rpc, Log: h.log, Ctx: h.ctx, Tasks: h.cfg.Tasks,
 		GoWorkers: h.Gateway.Workers, GoSides: h.Gateway.Sides, GoWorkerOf: h.Gateway.WorkerOf, Changed: h.workersChanged, Room: func() { h.Runner.WorkersHaveRoom() },
-		TakeResult:  func(r leader.ActivityResult, claimed bool) bool { return h.Runner.TakeResult(r, claimed) },
+		TakeResult:  func(r contract.ActivityResult, claimed bool) bool { return h.Runner.TakeResult(r, claimed) },
 		EarlierHubs: earlier.SDKHubs, Restarted: earlier.Layout != nil, PartitionOf: h.layouts.PartitionOf,
 		StoreHubs: func(hubs []history.TaskHub) error {
 			return h.data.TryUpdate(func(r *local.Record) { r.SDKHubs = hubs })

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestCallersShareTheNextSearch(t *testing.T) {
@@ -65,11 +65,11 @@ func TestCallersShareTheNextSearch(t *testing.T) {
 func TestManyParentsDoNotReadALargeHub(t *testing.T) {
 	const parents = 2 * maxSingleSearches
 	wanted := make(wantedChildren)
-	var children []*leader.Instance
+	var children []*api.Instance
 	for i := range parents {
 		id := history.InstanceID(fmt.Sprint(i))
 		wanted[id] = history.Period{}
-		children = append(children, &leader.Instance{Parent: &history.ParentInstance{Instance: id}})
+		children = append(children, &api.Instance{Parent: &history.ParentInstance{Instance: id}})
 	}
 	for _, c := range []struct{ pages, reads int }{{2, 2}, {1000, 2 + parents}} {
 		reads := 0

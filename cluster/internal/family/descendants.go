@@ -9,11 +9,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // descent walks down a tree of orchestrations, level by level, also through those that have ended. It
@@ -50,7 +50,7 @@ const (
 )
 
 // run walks the tree below a run of an instance.
-func (d *descent) run(ctx context.Context, root leader.InstanceRef, run leader.Run) error {
+func (d *descent) run(ctx context.Context, root api.InstanceRef, run api.Run) error {
 	d.seen = make(map[history.ExecutionID]bool)
 	d.add(member{lineage: lineage{ref: root, first: history.ExecutionID(run)}, awaited: true})
 	for len(d.next) > 0 {
@@ -111,10 +111,10 @@ func (d *descent) visit(ctx context.Context, m member) error {
 
 // visitExisting fills in what the cluster knows of m. It reports whether no search for children is needed.
 func (d *descent) visitExisting(ctx context.Context, m *member) (complete bool, err error) {
-	status := leader.StatusRequest{Instance: m.ref, Run: leader.Run(m.first)}
+	status := api.StatusRequest{Instance: m.ref, Run: api.Run(m.first)}
 	in, err := d.trees.Status(ctx, status)
 	if err != nil && UnlessGone(err) == nil && m.parent != "" && d.ends {
-		if err := d.trees.awaitStarts(ctx, leader.InstanceRef{Hub: m.ref.Hub, ID: m.parent}); err != nil {
+		if err := d.trees.awaitStarts(ctx, api.InstanceRef{Hub: m.ref.Hub, ID: m.parent}); err != nil {
 			return false, err
 		}
 		in, err = d.trees.Status(ctx, status)
@@ -145,7 +145,7 @@ func (d *descent) visitExisting(ctx context.Context, m *member) (complete bool, 
 func (d *descent) readChildren(ctx context.Context, m *member) (complete bool, err error) {
 	execution := m.first
 	for from := int64(0); ; {
-		page, err := d.trees.History(ctx, leader.HistoryRequest{Instance: m.ref, Run: leader.Run(m.first), FromEpisode: from, Outline: true})
+		page, err := d.trees.History(ctx, api.HistoryRequest{Instance: m.ref, Run: api.Run(m.first), FromEpisode: from, Outline: true})
 		if err != nil {
 			return false, err
 		}
@@ -161,7 +161,7 @@ func (d *descent) readChildren(ctx context.Context, m *member) (complete bool, e
 				execution = b.Execution
 			case *history.SubOrchestrationInstanceCreated:
 				if startsChild(b) {
-					ref := leader.InstanceRef{Hub: m.ref.Hub, ID: b.Instance}
+					ref := api.InstanceRef{Hub: m.ref.Hub, ID: b.Instance}
 					d.add(member{lineage{ref: ref, first: history.ChildExecution(execution, e.ID), created: e.Time}, m.ref.ID, m.awaited})
 				}
 			}
@@ -198,7 +198,7 @@ func (d *descent) search(ctx context.Context) error {
 	}
 	children, err := d.trees.searchChildren(ctx, parents, created)
 	for _, c := range children {
-		ref := leader.InstanceRef{Hub: parents[0].ref.Hub, ID: c.id}
+		ref := api.InstanceRef{Hub: parents[0].ref.Hub, ID: c.id}
 		d.add(member{lineage: lineage{ref: ref, first: runOfChild(c.parent), created: c.created}, parent: c.parent.Instance})
 	}
 	return err
@@ -211,8 +211,8 @@ const (
 )
 
 // awaitStarts returns when the starts of children have arrived that an instance has sent so far.
-func (ts *Trees) awaitStarts(ctx context.Context, parent leader.InstanceRef) error {
-	req := leader.SentStartsRequest{Instance: parent}
+func (ts *Trees) awaitStarts(ctx context.Context, parent api.InstanceRef) error {
+	req := api.SentStartsRequest{Instance: parent}
 	for began := time.Now(); time.Since(began) < startTimeout; {
 		starts, err := route.SentStarts.Invoke(ctx, ts.Router, req)
 		if err != nil || starts.Newest.IsZero() {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // maxPreviewPages is how many pages of histories the preview of a purge reads.
@@ -15,7 +15,7 @@ const maxPreviewPages = 500
 var errEnoughPages = errors.New("the tree is too large for a preview")
 
 // PreviewPurge returns the preview of a purge.
-func (ts *Trees) PreviewPurge(ctx context.Context, in leader.Instance, children bool, hasArchive bool) (history.Preview, error) {
+func (ts *Trees) PreviewPurge(ctx context.Context, in api.Instance, children bool, hasArchive bool) (history.Preview, error) {
 	f, err := ts.purgeFacts(ctx, in.Ref, children, hasArchive)
 	if err != nil {
 		return history.Preview{}, err
@@ -24,15 +24,15 @@ func (ts *Trees) PreviewPurge(ctx context.Context, in leader.Instance, children 
 	return preview.Purge(f), nil
 }
 
-// PreviewPurgeOfGone returns the preview of a purge of an ID without a run. The error is [leader.ErrNotFound] unless the
+// PreviewPurgeOfGone returns the preview of a purge of an ID without a run. The error is [api.ErrNotFound] unless the
 // purge finds the mark of the ID, or descendants.
-func (ts *Trees) PreviewPurgeOfGone(ctx context.Context, ref leader.InstanceRef, children bool, hasArchive bool) (history.Preview, error) {
-	_, missing := ts.Status(ctx, leader.StatusRequest{Instance: ref})
+func (ts *Trees) PreviewPurgeOfGone(ctx context.Context, ref api.InstanceRef, children bool, hasArchive bool) (history.Preview, error) {
+	_, missing := ts.Status(ctx, api.StatusRequest{Instance: ref})
 	if err := UnlessGone(missing); err != nil {
 		return history.Preview{}, err
 	}
 	f, err := ts.purgeFacts(ctx, ref, children, hasArchive)
-	f.Gone, f.Marked = missing != nil, errors.Is(missing, leader.ErrRetired)
+	f.Gone, f.Marked = missing != nil, errors.Is(missing, api.ErrRetired)
 	if err == nil && !f.Marked && f.Ended == 0 && !f.Incomplete {
 		err = missing
 	}
@@ -42,11 +42,11 @@ func (ts *Trees) PreviewPurgeOfGone(ctx context.Context, ref leader.InstanceRef,
 	return preview.Purge(f), nil
 }
 
-func (ts *Trees) purgeFacts(ctx context.Context, ref leader.InstanceRef, children bool, hasArchive bool) (preview.PurgeFacts, error) {
+func (ts *Trees) purgeFacts(ctx context.Context, ref api.InstanceRef, children bool, hasArchive bool) (preview.PurgeFacts, error) {
 	dry := dryPurge{finder: childFinder{trees: ts}, seen: map[history.InstanceID]bool{ref.ID: true}}
 	if children {
 		tree := treePurge{children: dry.children, orphans: dry.finder.orphans, purge: dry.count} // without helpers: one goroutine
-		if _, err := tree.run(ctx, leader.PurgeRequest{Instance: ref}); err != nil && !errors.Is(err, errEnoughPages) {
+		if _, err := tree.run(ctx, api.PurgeRequest{Instance: ref}); err != nil && !errors.Is(err, errEnoughPages) {
 			return preview.PurgeFacts{}, err
 		}
 	}
@@ -61,18 +61,18 @@ type dryPurge struct {
 	pages, ended, open int
 }
 
-func (d *dryPurge) children(ctx context.Context, of leader.PurgeRequest, from int64) ([]leader.PurgeRequest, int64, error) {
+func (d *dryPurge) children(ctx context.Context, of api.PurgeRequest, from int64) ([]api.PurgeRequest, int64, error) {
 	if d.pages++; d.pages > maxPreviewPages {
 		return nil, 0, errEnoughPages
 	}
 	return d.finder.purgesOfChildren(ctx, of, from)
 }
 
-func (d *dryPurge) count(ctx context.Context, req leader.PurgeRequest) (int64, error) {
+func (d *dryPurge) count(ctx context.Context, req api.PurgeRequest) (int64, error) {
 	if d.seen[req.Instance.ID] {
 		return 0, nil
 	}
-	in, err := d.finder.trees.Status(ctx, leader.StatusRequest{Instance: req.Instance})
+	in, err := d.finder.trees.Status(ctx, api.StatusRequest{Instance: req.Instance})
 	if err != nil || !req.IsChild(in.Parent) {
 		return 0, err
 	}

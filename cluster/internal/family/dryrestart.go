@@ -6,18 +6,18 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // PreviewRestart returns the preview of a restart. It reads the histories of the tree until ctx ends. Unlike a
 // [descent], it follows all that the last execution has started, and nothing else: that is what runs again.
-func (ts *Trees) PreviewRestart(ctx context.Context, in leader.Instance, newID bool) history.Preview {
+func (ts *Trees) PreviewRestart(ctx context.Context, in api.Instance, newID bool) history.Preview {
 	facts := preview.RestartFacts{NewID: newID}
 	tree, pages := []history.InstanceID{in.Ref.ID}, 0
 	for i := 0; i < len(tree); i++ {
-		req := leader.HistoryRequest{Instance: leader.InstanceRef{Hub: in.Ref.Hub, ID: tree[i]}, Outline: true}
+		req := api.HistoryRequest{Instance: api.InstanceRef{Hub: in.Ref.Hub, ID: tree[i]}, Outline: true}
 		acted, began := map[int32]onceTask{}, history.ExecutionID("")
 		for more := true; more; more = req.FromEpisode != 0 {
 			if pages++; pages > maxPreviewPages {
@@ -41,7 +41,7 @@ func (ts *Trees) PreviewRestart(ctx context.Context, in leader.Instance, newID b
 			req.Execution, req.FromEpisode = page.Execution, page.NextEpisode
 		}
 		if i > 0 && !facts.Incomplete { // a child runs again from its first execution, and only the last one was read
-			_, err := ts.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: leader.Run(cmp.Or(began, req.Execution))})
+			_, err := ts.Status(ctx, api.StatusRequest{Instance: req.Instance, Run: api.Run(cmp.Or(began, req.Execution))})
 			facts.Incomplete = err != nil
 		}
 		for _, id := range slices.Sorted(maps.Keys(acted)) {

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A history names the children of its instance. But it loses them when the instance continues as new or is
@@ -21,8 +21,8 @@ import (
 
 // lineage says which executions belong to one run of an instance.
 type lineage struct {
-	ref     leader.InstanceRef
-	first   history.ExecutionID // the [leader.Run]
+	ref     api.InstanceRef
+	first   history.ExecutionID // the [api.Run]
 	last    history.ExecutionID // empty: the instance is gone
 	created time.Time
 }
@@ -33,17 +33,17 @@ func runOfChild(parent *history.ParentInstance) history.ExecutionID {
 }
 
 // lineageOf returns the lineage of an instance. Errors: those of [leader.Leader.Origin].
-func (ts *Trees) lineageOf(ctx context.Context, in leader.Instance) (lineage, error) {
+func (ts *Trees) lineageOf(ctx context.Context, in api.Instance) (lineage, error) {
 	l := lineage{ref: in.Ref, first: in.Execution, last: in.Execution, created: in.Created}
 	if in.Parent != nil && !in.Parent.Instance.IsEntity() {
 		l.first = runOfChild(in.Parent)
 		return l, nil
 	}
 	// Most instances have one execution, and the origin would bring their input along.
-	if _, err := ts.Status(ctx, leader.StatusRequest{Instance: in.Ref, Run: leader.Run(in.Execution)}); !errors.Is(err, leader.ErrReplaced) {
+	if _, err := ts.Status(ctx, api.StatusRequest{Instance: in.Ref, Run: api.Run(in.Execution)}); !errors.Is(err, api.ErrReplaced) {
 		return l, err
 	}
-	origin, err := route.Origin.Invoke(ctx, ts.Router, leader.OriginRequest{Instance: in.Ref})
+	origin, err := route.Origin.Invoke(ctx, ts.Router, api.OriginRequest{Instance: in.Ref})
 	l.first = history.ExecutionID(origin.Replaces)
 	return l, err
 }
@@ -58,7 +58,7 @@ type child struct {
 	open      bool
 }
 
-func childOf(in *leader.Instance) child {
+func childOf(in *api.Instance) child {
 	return child{in.Ref.ID, in.Parent, in.Created, in.Ancestors, !in.Status.Ended()}
 }
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The histories of a tree do not lead to a descendant whose parent is gone: purged by retention, or replaced by a new run.
@@ -27,7 +27,7 @@ type gaps struct {
 }
 
 // note is called with the status of each run in the tree. It is zero if the run is gone.
-func (g *gaps) note(of leader.PurgeRequest, in leader.Instance) {
+func (g *gaps) note(of api.PurgeRequest, in api.Instance) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
@@ -57,7 +57,7 @@ func (g *gaps) lostHistory() {
 
 // orphans returns requests for the ended descendants of the root that the walk has not reached, unless they are below an
 // open one. The walk must be over.
-func (f *childFinder) orphans(ctx context.Context, root leader.PurgeRequest) (all []leader.PurgeRequest, _ error) {
+func (f *childFinder) orphans(ctx context.Context, root api.PurgeRequest) (all []api.PurgeRequest, _ error) {
 	if !f.gaps.found {
 		return nil, nil
 	}
@@ -85,7 +85,7 @@ func (f *childFinder) orphans(ctx context.Context, root leader.PurgeRequest) (al
 
 // leftBelow returns the runs that name the root as their parent or ancestor. Those of older releases know no ancestors, so it
 // adds the ones that name a child that is gone.
-func (f *childFinder) leftBelow(ctx context.Context, root leader.InstanceRef) (left []child, _ error) {
+func (f *childFinder) leftBelow(ctx context.Context, root api.InstanceRef) (left []child, _ error) {
 	wanted := wantedChildren{root.ID: f.gaps.created}
 	for _, id := range f.gaps.gone {
 		wanted[id] = f.gaps.created

@@ -9,17 +9,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // purgedAtOnce is how many instances of a tree are purged at a time.
 const purgedAtOnce = 16
 
 // Purge deletes an instance, and with children those below it. Node.Purge of package cluster has the contract.
-func (ts *Trees) Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error) {
-	purge := func(ctx context.Context, req leader.PurgeRequest) (int64, error) {
+func (ts *Trees) Purge(ctx context.Context, req api.PurgeRequest, children bool) (int64, error) {
+	purge := func(ctx context.Context, req api.PurgeRequest) (int64, error) {
 		return route.Purge.Invoke(ctx, ts.Router, req)
 	}
 	if !children || req.Instance.ID.IsEntity() {
@@ -28,7 +28,7 @@ func (ts *Trees) Purge(ctx context.Context, req leader.PurgeRequest, children bo
 	finder := childFinder{trees: ts}
 	t := treePurge{children: finder.purgesOfChildren, orphans: finder.orphans, purge: purge, helpers: make(chan struct{}, purgedAtOnce-1)}
 	purged, err := t.run(ctx, req)
-	if finder.gaps.rootGone && purged > 0 && errors.Is(err, leader.ErrNotFound) { // only its descendants were left
+	if finder.gaps.rootGone && purged > 0 && errors.Is(err, api.ErrNotFound) { // only its descendants were left
 		err = nil
 	}
 	return purged, err
@@ -39,15 +39,15 @@ func (ts *Trees) Purge(ctx context.Context, req leader.PurgeRequest, children bo
 type treePurge struct {
 	// children returns requests for some children of an instance, and where the next ones begin; 0: there
 	// are no more.
-	children func(ctx context.Context, of leader.PurgeRequest, from int64) (some []leader.PurgeRequest, next int64, err error)
+	children func(ctx context.Context, of api.PurgeRequest, from int64) (some []api.PurgeRequest, next int64, err error)
 	// orphans returns requests for the descendants to which children has not led. It may be nil.
-	orphans func(ctx context.Context, root leader.PurgeRequest) ([]leader.PurgeRequest, error)
-	purge   func(ctx context.Context, req leader.PurgeRequest) (int64, error)
+	orphans func(ctx context.Context, root api.PurgeRequest) ([]api.PurgeRequest, error)
+	purge   func(ctx context.Context, req api.PurgeRequest) (int64, error)
 	helpers chan struct{} // has an element for each goroutine that helps
 }
 
 // run purges the tree below an instance, and then the instance.
-func (t *treePurge) run(ctx context.Context, req leader.PurgeRequest) (int64, error) {
+func (t *treePurge) run(ctx context.Context, req api.PurgeRequest) (int64, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	req.Below = t.purgeBelow(ctx, req, fail)
@@ -64,14 +64,14 @@ func (t *treePurge) run(ctx context.Context, req leader.PurgeRequest) (int64, er
 		return 0, context.Cause(ctx)
 	}
 	purged, err := t.purge(ctx, req)
-	if errors.Is(err, leader.ErrNotFound) { // another request was faster, but has not counted these
+	if errors.Is(err, api.ErrNotFound) { // another request was faster, but has not counted these
 		purged = req.Below
 	}
 	return purged, err
 }
 
 // purgeBelow returns how many instances it has purged. After an error, it calls fail, which ends ctx.
-func (t *treePurge) purgeBelow(ctx context.Context, of leader.PurgeRequest, fail context.CancelCauseFunc) int64 {
+func (t *treePurge) purgeBelow(ctx context.Context, of api.PurgeRequest, fail context.CancelCauseFunc) int64 {
 	var purged atomic.Int64
 	var helpers sync.WaitGroup
 	for from, more := int64(0), true; more && ctx.Err() == nil; more = from != 0 {
@@ -97,7 +97,7 @@ func (t *treePurge) purgeBelow(ctx context.Context, of leader.PurgeRequest, fail
 }
 
 // purgeChild purges an instance below the first one. It stays if it has not ended.
-func (t *treePurge) purgeChild(ctx context.Context, req leader.PurgeRequest, fail context.CancelCauseFunc) int64 {
+func (t *treePurge) purgeChild(ctx context.Context, req api.PurgeRequest, fail context.CancelCauseFunc) int64 {
 	req.Below = t.purgeBelow(ctx, req, fail)
 	if ctx.Err() != nil {
 		return 0
@@ -106,7 +106,7 @@ func (t *treePurge) purgeChild(ctx context.Context, req leader.PurgeRequest, fai
 	switch {
 	case err == nil:
 		return purged
-	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrReplaced):
+	case errors.Is(err, api.ErrNotFound), errors.Is(err, api.ErrNotEnded), errors.Is(err, api.ErrReplaced):
 		return req.Below
 	}
 	fail(fmt.Errorf("purge its sub-orchestration %q: %w", req.Instance.ID, err))
@@ -127,15 +127,15 @@ type childFinder struct {
 }
 
 // purgesOfChildren returns requests for the children of an ended instance. It finds them in the history.
-func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeRequest, from int64) (some []leader.PurgeRequest, next int64, err error) {
-	in, err := f.trees.Status(ctx, leader.StatusRequest{Instance: of.Instance, Run: of.Run})
+func (f *childFinder) purgesOfChildren(ctx context.Context, of api.PurgeRequest, from int64) (some []api.PurgeRequest, next int64, err error) {
+	in, err := f.trees.Status(ctx, api.StatusRequest{Instance: of.Instance, Run: of.Run})
 	if from == 0 && (err != nil || of.Parent != "" || in.Status.Ended()) {
 		f.gaps.note(of, in)
 	}
 	if err != nil || !in.Status.Ended() || !of.IsChild(in.Parent) {
 		return nil, 0, UnlessGone(err)
 	}
-	page, err := f.trees.History(ctx, leader.HistoryRequest{Instance: of.Instance, Run: of.Run, FromEpisode: from, Outline: true})
+	page, err := f.trees.History(ctx, api.HistoryRequest{Instance: of.Instance, Run: of.Run, FromEpisode: from, Outline: true})
 	if err != nil {
 		return nil, 0, UnlessGone(err)
 	}
@@ -176,7 +176,7 @@ func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeReque
 			return nil, 0, UnlessGone(err)
 		}
 	}
-	some = slices.DeleteFunc(some, func(child leader.PurgeRequest) bool { return child.Instance.ID == f.root })
+	some = slices.DeleteFunc(some, func(child api.PurgeRequest) bool { return child.Instance.ID == f.root })
 	return some, page.NextEpisode, nil
 }
 
@@ -185,7 +185,7 @@ func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeReque
 const purgeClockLag = 2 * time.Second
 
 // withEarlierChildren adds requests for the children of earlier executions, which the history does not name.
-func (f *childFinder) withEarlierChildren(ctx context.Context, some []leader.PurgeRequest, of leader.PurgeRequest, in leader.Instance) ([]leader.PurgeRequest, error) {
+func (f *childFinder) withEarlierChildren(ctx context.Context, some []api.PurgeRequest, of api.PurgeRequest, in api.Instance) ([]api.PurgeRequest, error) {
 	parent, err := f.trees.lineageOf(ctx, in)
 	if err != nil || parent.first == parent.last {
 		return some, err
@@ -211,7 +211,7 @@ func (f *childFinder) withEarlierChildren(ctx context.Context, some []leader.Pur
 
 // withKeptChildren adds requests for the children from before a rewind, because the code may not have
 // started them again.
-func withKeptChildren(some []leader.PurgeRequest, of leader.PurgeRequest, rewound *history.ExecutionRewound) []leader.PurgeRequest {
+func withKeptChildren(some []api.PurgeRequest, of api.PurgeRequest, rewound *history.ExecutionRewound) []api.PurgeRequest {
 	found := make(map[history.InstanceID]bool)
 	for _, req := range some {
 		found[req.Instance.ID] = true
@@ -229,7 +229,7 @@ func withKeptChildren(some []leader.PurgeRequest, of leader.PurgeRequest, rewoun
 
 // startedAgain returns requests for the children that a fork may have started when it began. Its history
 // has only the IDs of the original's children.
-func (f *childFinder) startedAgain(fork leader.PurgeRequest, first history.ExecutionID) (all []leader.PurgeRequest) {
+func (f *childFinder) startedAgain(fork api.PurgeRequest, first history.ExecutionID) (all []api.PurgeRequest) {
 	for _, taskID := range f.copied {
 		all = append(all, purgeOfChild(fork, taskID, history.ChildInstance(first, taskID)))
 	}
@@ -239,7 +239,7 @@ func (f *childFinder) startedAgain(fork leader.PurgeRequest, first history.Execu
 
 // UnlessGone returns an error, or nil if it says that the instance was purged meanwhile.
 func UnlessGone(err error) error {
-	if errors.Is(err, leader.ErrNotFound) || errors.Is(err, leader.ErrReplaced) {
+	if errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrReplaced) {
 		return nil
 	}
 	return err
@@ -247,10 +247,10 @@ func UnlessGone(err error) error {
 
 // purgeOfChild returns the request for the child that a decision has started. Its identity is the same
 // each time. It does not name the execution of the child: that depends on how often the parent was rewound.
-func purgeOfChild(of leader.PurgeRequest, taskID int32, id history.InstanceID) leader.PurgeRequest {
-	req := leader.PurgeRequest{Instance: leader.InstanceRef{Hub: of.Instance.Hub, ID: id}, Parent: of.Instance.ID}
+func purgeOfChild(of api.PurgeRequest, taskID int32, id history.InstanceID) api.PurgeRequest {
+	req := api.PurgeRequest{Instance: api.InstanceRef{Hub: of.Instance.Hub, ID: id}, Parent: of.Instance.ID}
 	if of.Identity.ID != "" {
-		req.Identity = leader.RequestIdentity{ID: string(history.ChildExecution(history.ExecutionID(of.Identity.ID), taskID)), Sent: of.Identity.Sent, ByActivity: of.Identity.ByActivity}
+		req.Identity = api.RequestIdentity{ID: string(history.ChildExecution(history.ExecutionID(of.Identity.ID), taskID)), Sent: of.Identity.Sent, ByActivity: of.Identity.ByActivity}
 	}
 	return req
 }

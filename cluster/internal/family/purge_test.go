@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // purgedTree is a fake of the instances below "r": each has so many children at each level. Its purges take a
@@ -23,7 +23,7 @@ type purgedTree struct {
 	broken        string // the purge of this instance fails
 }
 
-func (t *purgedTree) children(_ context.Context, of leader.PurgeRequest, from int64) (some []leader.PurgeRequest, next int64, err error) {
+func (t *purgedTree) children(_ context.Context, of api.PurgeRequest, from int64) (some []api.PurgeRequest, next int64, err error) {
 	level := strings.Count(string(of.Instance.ID), ".")
 	if level == len(t.widths) {
 		return nil, 0, nil
@@ -31,7 +31,7 @@ func (t *purgedTree) children(_ context.Context, of leader.PurgeRequest, from in
 	const page = 7
 	for i := from; i < min(from+page, int64(t.widths[level])); i++ {
 		id := history.InstanceID(fmt.Sprintf("%s.%d", of.Instance.ID, i))
-		some = append(some, leader.PurgeRequest{Instance: leader.InstanceRef{ID: id}})
+		some = append(some, api.PurgeRequest{Instance: api.InstanceRef{ID: id}})
 	}
 	if from+page < int64(t.widths[level]) {
 		next = from + page
@@ -41,7 +41,7 @@ func (t *purgedTree) children(_ context.Context, of leader.PurgeRequest, from in
 
 var errTree = errors.New("no disk")
 
-func (t *purgedTree) purge(ctx context.Context, req leader.PurgeRequest) (int64, error) {
+func (t *purgedTree) purge(ctx context.Context, req api.PurgeRequest) (int64, error) {
 	t.most.Store(max(t.most.Load(), t.running.Add(1))) // never too high
 	defer t.running.Add(-1)
 	time.Sleep(time.Second) // of simulated time, so that others run at the same time
@@ -51,7 +51,7 @@ func (t *purgedTree) purge(ctx context.Context, req leader.PurgeRequest) (int64,
 	case id == t.broken:
 		return 0, errTree
 	case strings.HasSuffix(id, ".1"):
-		return 0, leader.ErrNotEnded
+		return 0, api.ErrNotEnded
 	}
 	t.purged.Add(1)
 	return 1 + req.Below, nil
@@ -68,7 +68,7 @@ func TestPurgeTree(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				all := purgedTree{widths: widths}
 				purge := treePurge{children: all.children, purge: all.purge, helpers: make(chan struct{}, purgedAtOnce-1)}
-				purged, err := purge.run(t.Context(), leader.PurgeRequest{Instance: leader.InstanceRef{ID: "r"}})
+				purged, err := purge.run(t.Context(), api.PurgeRequest{Instance: api.InstanceRef{ID: "r"}})
 				if err != nil || purged != all.purged.Load() || purged < 1000 {
 					t.Errorf("%d purged, and the answer is %d, %v", all.purged.Load(), purged, err)
 				}
@@ -85,7 +85,7 @@ func TestPurgeTreeFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := purgedTree{widths: []int{30, 2, 2, 2}, broken: "r.3.0.0.0"}
 		purge := treePurge{children: all.children, purge: all.purge, helpers: make(chan struct{}, purgedAtOnce-1)}
-		_, err := purge.run(t.Context(), leader.PurgeRequest{Instance: leader.InstanceRef{ID: "r"}})
+		_, err := purge.run(t.Context(), api.PurgeRequest{Instance: api.InstanceRef{ID: "r"}})
 		if !errors.Is(err, errTree) || strings.Count(err.Error(), "purge") != 1 || !strings.Contains(err.Error(), all.broken) {
 			t.Errorf("error: %v", err)
 		}

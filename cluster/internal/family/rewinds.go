@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // BulkRewind is a job that rewinds all instances that fit a filter.
@@ -17,18 +17,18 @@ type BulkRewind struct {
 	ID     history.InstanceID
 	Filter history.Filter
 	// Reaches returns the instances that are rewound with this one, or that its guarded plan keeps failed; none if its rewind is refused.
-	Reaches func(context.Context, leader.InstanceRef) ([]history.InstanceID, error)
+	Reaches func(context.Context, api.InstanceRef) ([]history.InstanceID, error)
 }
 
 // LeaveToParents returns a page of a job without the children that it rewinds with an instance above them. Alone, such
 // a child would be rewound twice, or be refused because of its parent's saga.
-func (ts *Trees) LeaveToParents(ctx context.Context, job BulkRewind, page []*leader.Instance) (rest []*leader.Instance, err error) {
-	read := make(map[history.InstanceID]*leader.Instance)
+func (ts *Trees) LeaveToParents(ctx context.Context, job BulkRewind, page []*api.Instance) (rest []*api.Instance, err error) {
+	read := make(map[history.InstanceID]*api.Instance)
 	for _, in := range page {
 		read[in.Ref.ID] = in
 	}
 	for _, child := range page {
-		reached, err := ts.anyAbove(ctx, child, read, func(above, _ *leader.Instance) (bool, error) {
+		reached, err := ts.anyAbove(ctx, child, read, func(above, _ *api.Instance) (bool, error) {
 			ids, err := ts.reachedFrom(ctx, job, above, slices.Contains(page, above))
 			return slices.Contains(ids, child.Ref.ID), err
 		})
@@ -44,21 +44,21 @@ func (ts *Trees) LeaveToParents(ctx context.Context, job BulkRewind, page []*lea
 
 // ParentWentFirst reports whether an instance above a child was rewound, and comes before it in lists. These begin with
 // the newest, so that needs clocks that differ. A job may then meet the child before its rewound parent has asked for it.
-func (ts *Trees) ParentWentFirst(ctx context.Context, child leader.Instance) (bool, error) {
-	return ts.anyAbove(ctx, &child, map[history.InstanceID]*leader.Instance{}, func(above, below *leader.Instance) (bool, error) {
+func (ts *Trees) ParentWentFirst(ctx context.Context, child api.Instance) (bool, error) {
+	return ts.anyAbove(ctx, &child, map[history.InstanceID]*api.Instance{}, func(above, below *api.Instance) (bool, error) {
 		return !above.Status.Ended() && above.Execution == history.RewoundExecution(below.Parent.Execution) && !above.Created.Before(child.Created), nil
 	})
 }
 
 // anyAbove tests the instances whose rewind could reach a child, the nearest first. read remembers them.
-func (ts *Trees) anyAbove(ctx context.Context, in *leader.Instance, read map[history.InstanceID]*leader.Instance, test func(above, below *leader.Instance) (bool, error)) (bool, error) {
+func (ts *Trees) anyAbove(ctx context.Context, in *api.Instance, read map[history.InstanceID]*api.Instance, test func(above, below *api.Instance) (bool, error)) (bool, error) {
 	for range history.MaxDepth {
-		if in.Parent == nil || in.Parent.Instance.IsEntity() || !leader.RewoundWithParent(in.Status) {
+		if in.Parent == nil || in.Parent.Instance.IsEntity() || !api.RewoundWithParent(in.Status) {
 			break
 		}
 		id := in.Parent.Instance
 		if read[id] == nil {
-			parent, err := ts.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: in.Ref.Hub, ID: id}})
+			parent, err := ts.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: in.Ref.Hub, ID: id}})
 			if err != nil {
 				return false, UnlessGone(err)
 			}
@@ -73,7 +73,7 @@ func (ts *Trees) anyAbove(ctx context.Context, in *leader.Instance, read map[his
 }
 
 // reachedFrom returns the instances that a job rewinds with this one. matches says that it is known to fit the filter.
-func (ts *Trees) reachedFrom(ctx context.Context, job BulkRewind, in *leader.Instance, matches bool) (ids []history.InstanceID, err error) {
+func (ts *Trees) reachedFrom(ctx context.Context, job BulkRewind, in *api.Instance, matches bool) (ids []history.InstanceID, err error) {
 	key := reachKey{job.ID, in.Ref.ID, in.Execution}
 	if ids, known := ts.reaches.get(key); known || in.Status != history.Failed {
 		return ids, nil
@@ -91,7 +91,7 @@ func (ts *Trees) reachedFrom(ctx context.Context, job BulkRewind, in *leader.Ins
 }
 
 // Matches asks the lists whether an instance fits a filter.
-func (ts *Trees) Matches(ctx context.Context, f history.Filter, in *leader.Instance) (bool, error) {
+func (ts *Trees) Matches(ctx context.Context, f history.Filter, in *api.Instance) (bool, error) {
 	if !strings.HasPrefix(string(in.Ref.ID), string(f.IDPrefix)) || !f.Created.Contains(in.Created) {
 		return false, nil
 	}
@@ -101,7 +101,7 @@ func (ts *Trees) Matches(ctx context.Context, f history.Filter, in *leader.Insta
 		if err != nil {
 			return false, err
 		}
-		found := slices.ContainsFunc(list.Instances, func(other *leader.Instance) bool { return other.Ref.ID == in.Ref.ID })
+		found := slices.ContainsFunc(list.Instances, func(other *api.Instance) bool { return other.Ref.ID == in.Ref.ID })
 		if cursor = list.Cursor; found || cursor == "" {
 			return found, nil
 		}

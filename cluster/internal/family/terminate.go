@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Terminate ends an instance, and with Recurse all below it. Node.Terminate of package cluster has the contract.
-func (ts *Trees) Terminate(ctx context.Context, req leader.TerminateRequest) error {
+func (ts *Trees) Terminate(ctx context.Context, req api.TerminateRequest) error {
 	if !req.Recurse {
 		_, err := route.Terminate.Invoke(ctx, ts.Router, req)
 		return err
@@ -24,7 +24,7 @@ func (ts *Trees) Terminate(ctx context.Context, req leader.TerminateRequest) err
 	}
 	// Leaders pass a termination on only to children that are awaited.
 	below := descent{trees: ts, ends: true, running: func(ctx context.Context, m member) error {
-		_, err := route.Terminate.Invoke(ctx, ts.Router, leader.TerminateRequest{Instance: m.ref, Run: leader.Run(m.first), Reason: req.Reason, Recurse: true})
+		_, err := route.Terminate.Invoke(ctx, ts.Router, api.TerminateRequest{Instance: m.ref, Run: api.Run(m.first), Reason: req.Reason, Recurse: true})
 		return err
 	}}
 	if err := below.run(ctx, req.Instance, run); err != nil {
@@ -34,7 +34,7 @@ func (ts *Trees) Terminate(ctx context.Context, req leader.TerminateRequest) err
 }
 
 // PreviewTerminate returns the preview of a recursive termination.
-func (ts *Trees) PreviewTerminate(ctx context.Context, c history.Change, f leader.Forecast) (history.Preview, error) {
+func (ts *Trees) PreviewTerminate(ctx context.Context, c history.Change, f api.Forecast) (history.Preview, error) {
 	root, err := ts.lineageOf(ctx, f.Instance)
 	if err != nil {
 		return history.Preview{}, err
@@ -46,7 +46,7 @@ func (ts *Trees) PreviewTerminate(ctx context.Context, c history.Change, f leade
 		}
 		return nil
 	}}
-	err = below.run(ctx, root.ref, leader.Run(root.first))
+	err = below.run(ctx, root.ref, api.Run(root.first))
 	if err != nil && !errors.Is(err, errEnoughPages) {
 		return history.Preview{}, err
 	}

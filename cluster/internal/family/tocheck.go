@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Bounds of [Trees.ToCheckBelow].
@@ -16,10 +16,10 @@ const (
 
 // ToCheckBelow returns descendants of an ended run that have steps to check. Such runs are few and have an index, so it
 // goes up from them. It is a hint: it leaves out what it cannot read within its bounds.
-func (ts *Trees) ToCheckBelow(ctx context.Context, ref leader.InstanceRef) (found []history.InstanceID) {
+func (ts *Trees) ToCheckBelow(ctx context.Context, ref api.InstanceRef) (found []history.InstanceID) {
 	ctx, cancel := context.WithTimeout(ctx, toCheckPatience)
 	defer cancel()
-	root, err := ts.Status(ctx, leader.StatusRequest{Instance: ref})
+	root, err := ts.Status(ctx, api.StatusRequest{Instance: ref})
 	if err != nil {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (ts *Trees) ToCheckBelow(ctx context.Context, ref leader.InstanceRef) (foun
 		}
 		if _, known := inTree[p.Instance]; !known && len(inTree) < maxAncestors {
 			inTree[p.Instance] = false // IDs that are used again can form a circle
-			in, err := ts.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: ref.Hub, ID: p.Instance}})
+			in, err := ts.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: ref.Hub, ID: p.Instance}})
 			inTree[p.Instance] = err == nil && leadsToRoot(in.Parent)
 		}
 		return inTree[p.Instance]

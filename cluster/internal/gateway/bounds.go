@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Each offer is sent to all nodes, and makes their leaders try parked instances. So a node bounds the number and the
@@ -106,9 +106,9 @@ func (b *bounds) reserve(hub history.TaskHub) (_ *seat, wait time.Duration, _ er
 	}
 	switch {
 	case b.all.workers >= maxWorkers || u.workers >= maxWorkersOfHub:
-		return nil, 0, fmt.Errorf("%w: a node takes %d Go workers, %d of one task hub; connect to another node", leader.ErrOverloaded, maxWorkers, maxWorkersOfHub)
+		return nil, 0, fmt.Errorf("%w: a node takes %d Go workers, %d of one task hub; connect to another node", api.ErrOverloaded, maxWorkers, maxWorkersOfHub)
 	case u.paid.Sub(now) > time.Duration(connectionPace.burst)*connectionPace.every+offerTimeout/2:
-		return nil, 0, fmt.Errorf("%w: the Go workers of the task hub connect too often; try again later", leader.ErrOverloaded)
+		return nil, 0, fmt.Errorf("%w: the Go workers of the task hub connect too often; try again later", api.ErrOverloaded)
 	}
 	b.hubs[hub] = u
 	b.all.workers++
@@ -152,7 +152,7 @@ func (s *seat) holdClaims(bytes int) error {
 	defer b.mu.Unlock()
 	if b.all.claimBytes+bytes > maxClaimBytes || s.hub.claimBytes+bytes > maxClaimBytesOfHub {
 		return fmt.Errorf("%w: a node takes %d bytes of claims from Go workers that are connecting, %d from those of one task hub; try again later",
-			leader.ErrOverloaded, maxClaimBytes, maxClaimBytesOfHub)
+			api.ErrOverloaded, maxClaimBytes, maxClaimBytesOfHub)
 	}
 	b.all.claimBytes, s.hub.claimBytes, s.claimBytes = b.all.claimBytes+bytes, s.hub.claimBytes+bytes, s.claimBytes+bytes
 	return nil
@@ -171,18 +171,18 @@ func (s *seat) resize(bytes int) error {
 	defer b.mu.Unlock()
 	switch {
 	case bytes > maxOfferBytes:
-		return fmt.Errorf("%w: the names and labels of the worker have %d bytes; at most %d are allowed", leader.ErrInvalid, bytes, maxOfferBytes)
+		return fmt.Errorf("%w: the names and labels of the worker have %d bytes; at most %d are allowed", api.ErrInvalid, bytes, maxOfferBytes)
 	case offerPace.take(&s.paid) > 0:
-		return fmt.Errorf("%w: the worker changes its offer too often", leader.ErrOverloaded)
+		return fmt.Errorf("%w: the worker changes its offer too often", api.ErrOverloaded)
 	case b.all.bytes+more > maxBytes || s.hub.bytes+more > maxBytesOfHub:
 		return fmt.Errorf("%w: a node takes %d bytes of names from its Go workers, %d from those of one task hub; connect to another node",
-			leader.ErrOverloaded, maxBytes, maxBytesOfHub)
+			api.ErrOverloaded, maxBytes, maxBytesOfHub)
 	}
 	b.all.bytes, s.hub.bytes, s.bytes = b.all.bytes+more, s.hub.bytes+more, bytes
 	return nil
 }
 
-var errNoOffer = fmt.Errorf("%w: the worker has not said within %v what it runs", leader.ErrInvalid, offerTimeout)
+var errNoOffer = fmt.Errorf("%w: the worker has not said within %v what it runs", api.ErrInvalid, offerTimeout)
 
 // expectOffer ends a connection that has no offer in time.
 func (g *Gateway) expectOffer(l *link) (stop func() bool) {

@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestOneTaskHubCannotFillANode(t *testing.T) {
@@ -37,12 +37,12 @@ func TestOneTaskHubCannotFillANode(t *testing.T) {
 		if seats[0] = admit("a"); time.Since(began) != connectionPace.every {
 			t.Errorf("one more connection took %v of the bubble's time, want %v", time.Since(began), connectionPace.every)
 		}
-		if _, err := b.admit(t.Context(), "a"); !errors.Is(err, leader.ErrOverloaded) {
+		if _, err := b.admit(t.Context(), "a"); !errors.Is(err, api.ErrOverloaded) {
 			t.Errorf("one worker too many: %v", err)
 		}
 		const fit = maxBytesOfHub / maxOfferBytes
 		for i, s := range seats[:fit+1] {
-			if err := s.resize(maxOfferBytes); errors.Is(err, leader.ErrOverloaded) != (i == fit) {
+			if err := s.resize(maxOfferBytes); errors.Is(err, api.ErrOverloaded) != (i == fit) {
 				t.Errorf("large offer %d: %v", i, err)
 			}
 		}
@@ -68,7 +68,7 @@ func TestClaimsOfATaskHubAreBounded(t *testing.T) {
 		return s
 	}
 	first := claim("a", nil)
-	claim("a", leader.ErrOverloaded)
+	claim("a", api.ErrOverloaded)
 	claim("b", nil)
 	first.leave()
 	const emptyOffer = 0x80 // a map without entries
@@ -79,7 +79,7 @@ func TestClaimsOfATaskHubAreBounded(t *testing.T) {
 }
 
 func TestAQueryCannotFailWithAnEmptyCause(t *testing.T) {
-	if CheckQuery(&leader.QueryAnswer{Failure: &history.Failure{Inner: []*history.Failure{nil}}}) == nil {
+	if CheckQuery(&api.QueryAnswer{Failure: &history.Failure{Inner: []*history.Failure{nil}}}) == nil {
 		t.Error("the answer is taken")
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/quickpack"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const methodCall = peer.Method("go-workers/call")
@@ -19,7 +19,7 @@ const methodCall = peer.Method("go-workers/call")
 // deafPatience is for how long a worker gets further steps while the node does not read its answers.
 const deafPatience = time.Second
 
-var errNotRead = fmt.Errorf("%w: the node has no memory for a large message of the worker; see the share from-workers", leader.ErrOverloaded)
+var errNotRead = fmt.Errorf("%w: the node has no memory for a large message of the worker; see the share from-workers", api.ErrOverloaded)
 
 // passedCall asks a node to call one of its workers.
 type passedCall struct {
@@ -40,7 +40,7 @@ func (g *Gateway) Serve() {
 }
 
 // Call calls a Go worker of any node. The error is a [peer.ErrUnreachable] if the worker or its node is gone, and a
-// [leader.ErrOverloaded] if too much waits to be sent to the worker, or if it has left before an episode was sent.
+// [api.ErrOverloaded] if too much waits to be sent to the worker, or if it has left before an episode was sent.
 func (g *Gateway) Call(ctx context.Context, w *history.Worker, method workerconn.Method, body []byte) ([]byte, error) {
 	call := passedCall{w.ID, method, body}
 	if w.Node == string(g.cfg.Self) {
@@ -60,7 +60,7 @@ func (g *Gateway) callHere(ctx context.Context, call passedCall) ([]byte, error)
 	l := g.beginCall(&call)
 	// A lost episode would count as one whose local activity has begun. None begins while a piece of its history is missing.
 	if l == nil && (call.Method == steps.MethodEpisode || call.Method == steps.MethodPiece) {
-		return nil, fmt.Errorf("%w: the worker has left its node", leader.ErrOverloaded)
+		return nil, fmt.Errorf("%w: the worker has left its node", api.ErrOverloaded)
 	}
 	if l == nil {
 		return nil, fmt.Errorf("%w: %w", peer.ErrUnreachable, workerconn.ErrLost)
@@ -74,7 +74,7 @@ func (g *Gateway) callHere(ctx context.Context, call passedCall) ([]byte, error)
 	case errors.Is(err, workerconn.ErrLost):
 		return nil, fmt.Errorf("%w: %w", peer.ErrUnreachable, err)
 	case errors.Is(err, workerconn.ErrBusy):
-		return nil, fmt.Errorf("%w: %w", leader.ErrOverloaded, err)
+		return nil, fmt.Errorf("%w: %w", api.ErrOverloaded, err)
 	}
 	return answer, err
 }

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // An attempt belongs to the process of its worker. A new connection claims it, and gets a lease of its own before any
@@ -28,7 +29,7 @@ var errSuperseded = fmt.Errorf("%w: the worker has a newer connection", rpc.ErrU
 
 // Adopter takes over the attempts that a worker claims. It calls lease for each one that it takes. Neither blocks.
 // It returns false if the node has stopped.
-type Adopter func(w *history.Worker, tasks []leader.ActivityTask, lease Leaser) bool
+type Adopter func(w *history.Worker, tasks []contract.ActivityTask, lease Leaser) bool
 
 // Leaser returns the lease for a claimed task, and when its attempt began; nil if the worker has claimed it twice.
 type Leaser func(task int, hooks Hooks) (*Lease, time.Time)
@@ -36,13 +37,13 @@ type Leaser func(task int, hooks Hooks) (*Lease, time.Time)
 // arrival is what a link has between its claims and its welcome. Only the handlers of its notes use it.
 type arrival struct {
 	claims  []workerwire.Claim
-	refused []leader.AttemptID
+	refused []contract.AttemptID
 }
 
 // takeClaims keeps the claims of a worker until its offer comes.
 func (l *link) takeClaims(body []byte) error {
 	if l.worker.Go != nil || l.claims != nil {
-		return fmt.Errorf("%w: a worker claims its attempts once, before its offer", leader.ErrInvalid)
+		return fmt.Errorf("%w: a worker claims its attempts once, before its offer", api.ErrInvalid)
 	}
 	var err error
 	l.claims, err = l.decodeClaims(body)
@@ -52,7 +53,7 @@ func (l *link) takeClaims(body []byte) error {
 // takeMoreClaims gives a main connection the attempts of a side connection that has ended.
 func (g *Gateway) takeMoreClaims(l *link, body []byte) error {
 	if l.worker.Go == nil || l.isSide || len(l.worker.Go.Sides) == 0 {
-		return fmt.Errorf("%w: a worker claims more attempts only on its main connection, and for a side connection", leader.ErrInvalid)
+		return fmt.Errorf("%w: a worker claims more attempts only on its main connection, and for a side connection", api.ErrInvalid)
 	}
 	claims, err := l.decodeClaims(body)
 	if err != nil {
@@ -70,13 +71,13 @@ func (g *Gateway) takeMoreClaims(l *link, body []byte) error {
 func (l *link) decodeClaims(body []byte) ([]workerwire.Claim, error) {
 	all, err := workerwire.DecodeClaims(body)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	for _, c := range all {
 		if id := c.Attempt; id.Hub != l.worker.Hub {
-			return nil, fmt.Errorf("%w: a worker of task hub %q claims an attempt of task hub %.64q", leader.ErrInvalid, l.worker.Hub, id.Hub)
+			return nil, fmt.Errorf("%w: a worker of task hub %q claims an attempt of task hub %.64q", api.ErrInvalid, l.worker.Hub, id.Hub)
 		} else if len(id.Instance)+len(id.Execution) > maxClaimIDBytes {
-			return nil, fmt.Errorf("%w: the IDs in a claim are longer than %d bytes", leader.ErrInvalid, maxClaimIDBytes)
+			return nil, fmt.Errorf("%w: the IDs in a claim are longer than %d bytes", api.ErrInvalid, maxClaimIDBytes)
 		}
 	}
 	return all, nil
@@ -108,11 +109,11 @@ func (g *Gateway) admit(l *link, w *history.Worker, o workerwire.Offer) error {
 
 // adopt gives a connection the leases that it claims, and notes the others as refused.
 func (g *Gateway) adopt(l *link, w *history.Worker, claims []workerwire.Claim) error {
-	var tasks []leader.ActivityTask
+	var tasks []contract.ActivityTask
 	var ages []time.Duration
 	for _, c := range claims {
 		if w.BindsInGo(history.ActivityWork, c.Activity) || w.BindsInGo(history.ActivityWork, reprise.OtherActivities) {
-			task := leader.ActivityTask{Attempt: c.Attempt, Name: c.Activity, Number: c.Number, Timeout: c.Timeout, ForWorker: true, ForGoWorker: true}
+			task := contract.ActivityTask{Attempt: c.Attempt, Name: c.Activity, Number: c.Number, Timeout: c.Timeout, ForWorker: true, ForGoWorker: true}
 			if c.HeartbeatTimeout > 0 {
 				task.Options = &history.TaskOptions{HeartbeatTimeout: c.HeartbeatTimeout}
 			}

@@ -3,11 +3,11 @@ package gateway
 import (
 	"errors"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // diedError ends a call whose worker has vanished while it had the call. Package crashes knows it by its method.
@@ -29,7 +29,7 @@ func withDeath(answer []byte, err error) ([]byte, error) {
 
 // died reports whether a connection has ended although neither the worker nor this node wanted that.
 func (g *Gateway) died(l *link) bool {
-	for _, ours := range []error{rpc.ErrUnavailable, leader.ErrOverloaded, leader.ErrInvalid, access.ErrRevoked} {
+	for _, ours := range []error{rpc.ErrUnavailable, api.ErrOverloaded, api.ErrInvalid, access.ErrRevoked} {
 		if errors.Is(l.conn.Reason(), ours) {
 			return false
 		}

@@ -11,13 +11,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Config is what a gateway needs of its node.
@@ -48,7 +49,7 @@ type Config struct {
 	// StillConnected reports whether the process of a worker with side connections has another one than w. It asks other nodes.
 	StillConnected func(ctx context.Context, w *history.Worker) bool
 	// Write brings writes to the leader of their partition, and calls done with a verdict for each. It does not block.
-	Write func(all []leader.Writes, done func([]leader.WriteVerdict))
+	Write func(all []contract.Writes, done func([]contract.WriteVerdict))
 	// Ctx ends with the node.
 	Ctx context.Context
 }
@@ -74,7 +75,7 @@ type link struct {
 	conn    *workerconn.Conn
 	worker  history.Worker           // replaced as a whole, because copies share its slices
 	steps   map[*passedCall]struct{} // that it runs
-	leases  map[leader.AttemptID]*Lease
+	leases  map[contract.AttemptID]*Lease
 	room    linkRoom
 	writing int // its share of the gateway's
 	// withdrawn makes it look like a worker that stops, while it stays connected and finishes its attempts.
@@ -121,12 +122,12 @@ func (g *Gateway) Connect(ctx context.Context, hub history.TaskHub, agent string
 		workerwire.NoteClaim:     seat.claims(l.takeClaims),
 		workerwire.NoteSide:      func([]byte) error { return g.takeSide(l) },
 		workerwire.NoteClaimMore: seat.claims(func(body []byte) error { return g.takeMoreClaims(l, body) }),
-		workerwire.NoteBeat:      workerwire.Handle(func(b leader.Heartbeat) error { return g.takeBeat(l, b) }),
+		workerwire.NoteBeat:      workerwire.Handle(func(b contract.Heartbeat) error { return g.takeBeat(l, b) }),
 		workerwire.NoteEnded:     workerwire.Handle(func(e workerwire.Ended) error { return g.takeResult(l, e) }),
-		workerwire.NoteReturned:  workerwire.Handle(func(id leader.AttemptID) error { return g.takeReturn(l, id) }),
+		workerwire.NoteReturned:  workerwire.Handle(func(id contract.AttemptID) error { return g.takeReturn(l, id) }),
 		workerwire.NoteInput:     workerwire.Handle(func(in workerwire.Input) error { return g.takeInputNote(l, in) }),
 		workerwire.NoteMayWrite:  l.takeMayWrite,
-		workerwire.NoteWrite:     workerwire.Handle(func(all []leader.Writes) error { return g.takeWrites(l, all) }),
+		workerwire.NoteWrite:     workerwire.Handle(func(all []contract.Writes) error { return g.takeWrites(l, all) }),
 	}})
 	g.remove(l, reason)
 	return reason
@@ -134,7 +135,7 @@ func (g *Gateway) Connect(ctx context.Context, hub history.TaskHub, agent string
 
 func (g *Gateway) takeOffer(l *link, o workerwire.Offer) error {
 	if err := cmp.Or(workerwire.CheckRelease(o.About.Release), g.checkOffer(&o, l.worker.Go), checkLimits(o.About.ActivityLimits), checkSides(&o)); err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	w, first := l.worker, l.worker.Go == nil
 	w.Name, w.Go, w.Names, w.Limits = shown(o.Name), &o.About, &o.Names, o.Limits

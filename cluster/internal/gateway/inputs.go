@@ -8,14 +8,13 @@ import (
 	"github.com/reprise-run/reprise/internal/quickpack"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The worker that keeps an execution has just made the inputs of its activities. So it gets a large one by name, and
 // says whether it still has it. Until then the lease holds the whole task.
 
 // sendTask sends an attempt to the worker, and reports whether it has named the input. Call with mu held.
-func (l *link) sendTask(task leader.ActivityTask) (named bool, _ error) {
+func (l *link) sendTask(task contract.ActivityTask) (named bool, _ error) {
 	if task.Keeper != l.worker.Go.Process {
 		task.Invitation = contract.Invitation{}
 	} else if named = len(task.Input) >= contract.NamedBytes; named {
@@ -25,7 +24,7 @@ func (l *link) sendTask(task leader.ActivityTask) (named bool, _ error) {
 }
 
 // queueRun queues the note for an attempt, if the connection has room. Call with mu held.
-func (l *link) queueRun(task leader.ActivityTask) error {
+func (l *link) queueRun(task contract.ActivityTask) error {
 	task.Keeper = ""
 	body, err := quickpack.Marshal(&task)
 	if err != nil {
@@ -35,7 +34,7 @@ func (l *link) queueRun(task leader.ActivityTask) error {
 }
 
 // holdTask replaces the task that a lease holds; nil: none. Its input counts as if it waited to be sent. Call with mu held.
-func (le *Lease) holdTask(task *leader.ActivityTask) {
+func (le *Lease) holdTask(task *contract.ActivityTask) {
 	pool := le.gateway.memory.Sending
 	if le.named != nil {
 		pool.Give(int64(len(le.named.Input)))

@@ -4,8 +4,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // beginStep notes that a worker runs a call, if that is a step. Call with mu held, and later [Gateway.endStep].
@@ -69,7 +69,7 @@ func (l *link) hasAttempt(id history.InstanceID, task int32) bool {
 // hasStep reads the keys of the steps only now, because few are ever asked for.
 func (l *link) hasStep(id history.InstanceID) bool {
 	for call := range l.steps {
-		var step struct{ Key leader.ExecutionKey }
+		var step struct{ Key contract.ExecutionKey }
 		if msgpack.Unmarshal(call.Body, &step) == nil && step.Key.Instance == id {
 			return true
 		}

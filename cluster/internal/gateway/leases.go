@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Lease is an attempt of an activity that a worker has. Only notes on that worker's link count for it. It lasts
@@ -20,7 +20,7 @@ import (
 type Lease struct {
 	gateway  *Gateway
 	link     *link
-	id       leader.AttemptID
+	id       contract.AttemptID
 	activity string
 	hooks    Hooks
 	began    time.Time
@@ -29,7 +29,7 @@ type Lease struct {
 	input, result int
 	received      int64 // what the result counts in the node's memory
 	// named is the task while the worker has not said whether it has its input.
-	named    *leader.ActivityTask
+	named    *contract.ActivityTask
 	canceled *workerwire.Cancel // the last one that was sent; nil: none
 	invited  bool               // to an early episode
 
@@ -41,14 +41,14 @@ type Lease struct {
 type Hooks struct {
 	Beat func(progress history.Payload)
 	// Ended is called once. If the function runs on, returned is closed when it has returned; otherwise it is nil.
-	Ended func(result leader.ActivityResult, returned <-chan struct{})
+	Ended func(result contract.ActivityResult, returned <-chan struct{})
 }
 
 // lease counts an attempt that a worker has. Call with mu held.
-func (g *Gateway) lease(l *link, task *leader.ActivityTask, hooks Hooks) *Lease {
+func (g *Gateway) lease(l *link, task *contract.ActivityTask, hooks Hooks) *Lease {
 	le := &Lease{gateway: g, link: l, id: task.Attempt, activity: task.Name, hooks: hooks, began: time.Now()}
 	if l.leases == nil {
-		l.leases = make(map[leader.AttemptID]*Lease)
+		l.leases = make(map[contract.AttemptID]*Lease)
 	}
 	l.leases[le.id] = le
 	le.slot = l.room.begin(task.Name, l.slots())
@@ -98,7 +98,7 @@ func (l *link) tell(method workerconn.Method, note any) {
 
 // Forget tells workers that the results of these attempts are recorded, or not wanted.
 func (g *Gateway) Forget(leases []*Lease) {
-	byLink := make(map[*link][]leader.AttemptID)
+	byLink := make(map[*link][]contract.AttemptID)
 	var room []func()
 	g.mu.Lock()
 	for _, le := range leases {
@@ -117,9 +117,9 @@ func (g *Gateway) Forget(leases []*Lease) {
 	callAll(room)
 }
 
-func (g *Gateway) takeBeat(l *link, beat leader.Heartbeat) error {
+func (g *Gateway) takeBeat(l *link, beat contract.Heartbeat) error {
 	if len(beat.Progress) > history.MaxProgressBytes {
-		return fmt.Errorf("%w: a heartbeat has %d bytes of progress; at most %d are allowed", leader.ErrInvalid, len(beat.Progress), history.MaxProgressBytes)
+		return fmt.Errorf("%w: a heartbeat has %d bytes of progress; at most %d are allowed", api.ErrInvalid, len(beat.Progress), history.MaxProgressBytes)
 	}
 	g.mu.Lock()
 	le := l.leases[beat.Attempt]
@@ -138,17 +138,17 @@ var errEmptyFailure = errors.New("a failure wraps an empty one")
 func (g *Gateway) takeResult(l *link, note workerwire.Ended) error {
 	said := &note.Result
 	if said.Failure != nil && hasEmpty(said.Failure) {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, errEmptyFailure)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, errEmptyFailure)
 	}
 	if err := partition.ValidateWritten(said.Written); err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	workerwire.BoundResult(said)
 	g.mu.Lock()
 	le := l.leases[said.Attempt]
 	if le == nil || le.ended {
 		if le == nil || le.forgotten {
-			l.tell(workerwire.NoteForget, []leader.AttemptID{said.Attempt})
+			l.tell(workerwire.NoteForget, []contract.AttemptID{said.Attempt})
 		}
 		g.mu.Unlock()
 		return nil
@@ -179,7 +179,7 @@ func (g *Gateway) takeResult(l *link, note workerwire.Ended) error {
 func hasEmpty(f *history.Failure) bool { return f == nil || slices.ContainsFunc(f.Inner, hasEmpty) }
 
 // end gives the slot of an attempt back, and returns what the node knows of its result. Call with mu held.
-func (le *Lease) end(runsOn bool) leader.ActivityResult {
+func (le *Lease) end(runsOn bool) contract.ActivityResult {
 	le.ended = true
 	le.holdTask(nil)
 	le.link.room.slots.Give(le.slot)
@@ -190,7 +190,7 @@ func (le *Lease) end(runsOn bool) leader.ActivityResult {
 	} else {
 		le.noteReturn()
 	}
-	return leader.ActivityResult{Node: le.link.worker.Name, Release: history.ReleaseName(le.link.worker.Go.Program), OnWorker: true, Ran: time.Since(le.began)}
+	return contract.ActivityResult{Node: le.link.worker.Name, Release: history.ReleaseName(le.link.worker.Go.Program), OnWorker: true, Ran: time.Since(le.began)}
 }
 
 // noteReturn notes that the function of an attempt has returned, or that nobody will say so. Call with mu held.
@@ -207,7 +207,7 @@ func (le *Lease) noteReturn() {
 	}
 }
 
-func (g *Gateway) takeReturn(l *link, id leader.AttemptID) error {
+func (g *Gateway) takeReturn(l *link, id contract.AttemptID) error {
 	var room []func()
 	g.mu.Lock()
 	if le := l.leases[id]; le != nil && le.returned != nil {
@@ -237,7 +237,7 @@ func (g *Gateway) loseLeases(l *link, died bool) {
 }
 
 // Runs reports whether a worker that is still connected runs the function of an attempt.
-func (g *Gateway) Runs(id leader.AttemptID) bool {
+func (g *Gateway) Runs(id contract.AttemptID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	hub := g.rooms.hubs[id.Hub]

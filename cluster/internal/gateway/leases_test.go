@@ -8,10 +8,11 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // leaseWorker is the far end of a link, with 8 slots and 1 MiB for the activities "a" and "b".
@@ -25,7 +26,7 @@ type leaseWorker struct {
 func leaseGateway(t *testing.T) *Gateway {
 	return New(Config{
 		Self: "n1", Log: slog.New(slog.DiscardHandler), Changed: func() {}, Ctx: t.Context(),
-		Adopt:  func(*history.Worker, []leader.ActivityTask, Leaser) bool { return true },
+		Adopt:  func(*history.Worker, []contract.ActivityTask, Leaser) bool { return true },
 		Closed: func() bool { return false }, Refuses: func(history.TaskHub) error { return nil },
 		Nodes: func() int { return 1 }, Address: func() string { return "" },
 	})
@@ -58,8 +59,8 @@ func (w *leaseWorker) say(method workerconn.Method, note any) {
 	synctest.Wait()
 }
 
-func leaseTask(id int32, activity string, bytes int) *leader.ActivityTask {
-	return &leader.ActivityTask{Attempt: leader.AttemptID{Hub: "h", TaskID: id}, Name: activity, Input: make([]byte, bytes)}
+func leaseTask(id int32, activity string, bytes int) *contract.ActivityTask {
+	return &contract.ActivityTask{Attempt: contract.AttemptID{Hub: "h", TaskID: id}, Name: activity, Input: make([]byte, bytes)}
 }
 
 func TestOnlyTheWorkerOfAnAttemptCounts(t *testing.T) {
@@ -69,15 +70,15 @@ func TestOnlyTheWorkerOfAnAttemptCounts(t *testing.T) {
 		var got []string
 		lease, _ := g.Take(task, Hooks{
 			Beat:  func(progress history.Payload) { got = append(got, string(progress)) },
-			Ended: func(r leader.ActivityResult, _ <-chan struct{}) { got = append(got, string(r.Result)+" by "+r.Node) },
+			Ended: func(r contract.ActivityResult, _ <-chan struct{}) { got = append(got, string(r.Result)+" by "+r.Node) },
 		}, "n1", nil)
 		late := connectLeaseWorker(t, g, "h", "late")
 		for i, w := range []*leaseWorker{foreign, late, owner} {
 			said := history.Payload{'0' + byte(i)}
-			w.say(workerwire.NoteBeat, leader.Heartbeat{Attempt: task.Attempt, Progress: said})
-			w.say(workerwire.NoteEnded, workerwire.Ended{Result: leader.ActivityResult{Attempt: task.Attempt, Node: "n2", Result: said}})
+			w.say(workerwire.NoteBeat, contract.Heartbeat{Attempt: task.Attempt, Progress: said})
+			w.say(workerwire.NoteEnded, workerwire.Ended{Result: contract.ActivityResult{Attempt: task.Attempt, Node: "n2", Result: said}})
 		}
-		owner.say(workerwire.NoteEnded, workerwire.Ended{Result: leader.ActivityResult{Attempt: task.Attempt}})
+		owner.say(workerwire.NoteEnded, workerwire.Ended{Result: contract.ActivityResult{Attempt: task.Attempt}})
 		if want := []string{"2", "2 by owner"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -89,8 +90,8 @@ func TestOnlyTheWorkerOfAnAttemptCounts(t *testing.T) {
 			t.Errorf("the owner heard %v", owner.heard)
 		}
 
-		owner.say(workerwire.NoteEnded, workerwire.Ended{Result: leader.ActivityResult{Failure: &history.Failure{Inner: []*history.Failure{nil}}}})
-		if err := <-owner.ended; !errors.Is(err, leader.ErrInvalid) {
+		owner.say(workerwire.NoteEnded, workerwire.Ended{Result: contract.ActivityResult{Failure: &history.Failure{Inner: []*history.Failure{nil}}}})
+		if err := <-owner.ended; !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("after a malformed failure: %v", err)
 		}
 	})
@@ -100,9 +101,9 @@ func TestLargeAttemptsWaitForTheMemoryOfAWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, told := leaseGateway(t), 0
 		w := connectLeaseWorker(t, g, "h", "w")
-		take := func(task *leader.ActivityTask, want Refusal) *Lease {
+		take := func(task *contract.ActivityTask, want Refusal) *Lease {
 			t.Helper()
-			lease, got := g.Take(task, Hooks{Ended: func(leader.ActivityResult, <-chan struct{}) {}}, "n1", func() { told++ })
+			lease, got := g.Take(task, Hooks{Ended: func(contract.ActivityResult, <-chan struct{}) {}}, "n1", func() { told++ })
 			if got != want {
 				t.Fatalf("task %d: got the refusal %d, want %d", task.Attempt.TaskID, got, want)
 			}
@@ -111,7 +112,7 @@ func TestLargeAttemptsWaitForTheMemoryOfAWorker(t *testing.T) {
 		first := take(leaseTask(1, "a", 600<<10), 0)
 		take(leaseTask(2, "a", 1), 0)
 		take(leaseTask(3, "a", 600<<10), Crowded)
-		w.say(workerwire.NoteEnded, workerwire.Ended{Result: leader.ActivityResult{Attempt: first.id, Result: make([]byte, 600<<10)}})
+		w.say(workerwire.NoteEnded, workerwire.Ended{Result: contract.ActivityResult{Attempt: first.id, Result: make([]byte, 600<<10)}})
 		if told != 0 {
 			t.Error("the node was told of room that the result takes")
 		}

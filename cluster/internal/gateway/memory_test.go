@@ -10,14 +10,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/quickpack"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func smallGateway(t *testing.T) (*Gateway, memory.Budget) {
@@ -52,7 +53,7 @@ func TestAttemptsGoAroundWorkersThatDoNotRead(t *testing.T) {
 		}
 		var taken int32
 		told := 0
-		hooks := Hooks{Ended: func(leader.ActivityResult, <-chan struct{}) {}}
+		hooks := Hooks{Ended: func(contract.ActivityResult, <-chan struct{}) {}}
 		take := func() bool {
 			lease, _ := g.Take(leaseTask(taken, "a", bytes), hooks, "n1", func() { told++ })
 			if synctest.Wait(); lease != nil {
@@ -88,8 +89,8 @@ func TestResultsCountUntilTheyAreRecordedOrTheirLinkEnds(t *testing.T) {
 		w := connectLeaseWorker(t, g, "h", "w")
 		var leases []*Lease
 		for id := range int32(2) {
-			lease, _ := g.Take(leaseTask(id, "a", 1), Hooks{Ended: func(leader.ActivityResult, <-chan struct{}) {}}, "n1", nil)
-			w.say(workerwire.NoteEnded, workerwire.Ended{Result: leader.ActivityResult{Attempt: lease.id, Result: make([]byte, bytes)}})
+			lease, _ := g.Take(leaseTask(id, "a", 1), Hooks{Ended: func(contract.ActivityResult, <-chan struct{}) {}}, "n1", nil)
+			w.say(workerwire.NoteEnded, workerwire.Ended{Result: contract.ActivityResult{Attempt: lease.id, Result: make([]byte, bytes)}})
 			leases = append(leases, lease)
 		}
 		expect := func(when string, results int64) {
@@ -131,7 +132,7 @@ func TestAWorkerThatIsNotReadIsNotTakenForSilent(t *testing.T) {
 		if synctest.Wait(); len(answers) != 2 || errors.Join(<-answers, <-answers) != nil {
 			t.Fatal("a ping from before the wait, or from during it, has no answer")
 		}
-		if _, err := call(t.Context(), steps.MethodEpisode, nil); !errors.Is(err, leader.ErrOverloaded) {
+		if _, err := call(t.Context(), steps.MethodEpisode, nil); !errors.Is(err, api.ErrOverloaded) {
 			t.Errorf("a further turn must go elsewhere: %v", err)
 		}
 
@@ -156,7 +157,7 @@ func TestAWorkerComesBackWithoutWaitingForMemory(t *testing.T) {
 		go w.conn.Run(workerconn.Handlers{Notes: map[workerconn.Method]func([]byte) error{workerwire.NoteWelcome: ignore, workerwire.NoteCancel: ignore}})
 		claims := make([]workerwire.Claim, 3000)
 		for i := range claims {
-			claims[i].Attempt = leader.AttemptID{Hub: "h", Instance: history.InstanceID(strings.Repeat("i", 100)), TaskID: int32(i)}
+			claims[i].Attempt = contract.AttemptID{Hub: "h", Instance: history.InstanceID(strings.Repeat("i", 100)), TaskID: int32(i)}
 		}
 		w.say(workerwire.NoteClaim, claims)
 		if w.say(workerwire.NoteOffer, workerwire.Offer{About: history.GoWorker{Process: "p", Code: "1"}}); len(g.Workers()) != 1 {

@@ -6,13 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestWorkerStaysIfAMoveWouldDisturbIt(t *testing.T) {
-	hooks := Hooks{Ended: func(leader.ActivityResult, <-chan struct{}) {}}
+	hooks := Hooks{Ended: func(contract.ActivityResult, <-chan struct{}) {}}
 	hold := func(attempts int32) func(*Gateway, *link) {
 		return func(g *Gateway, l *link) {
 			for id := range attempts {

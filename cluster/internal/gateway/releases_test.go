@@ -7,10 +7,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Such a worker gives up only if its stream ends as invalid, and before any frame. Otherwise it connects again.
@@ -25,7 +25,7 @@ func TestWorkerBefore06IsRefusedWithoutAFrame(t *testing.T) {
 				t.Fatal(err)
 			}
 			err := g.Connect(t.Context(), "h", "", counted)
-			if !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), "built with release "+release) || !strings.Contains(err.Error(), "upgrade") {
+			if !errors.Is(err, api.ErrInvalid) || !strings.Contains(err.Error(), "built with release "+release) || !strings.Contains(err.Error(), "upgrade") {
 				t.Errorf("release %s: got %v", release, err)
 			}
 			if synctest.Wait(); counted.sent > 0 || len(g.Workers()) > 0 {

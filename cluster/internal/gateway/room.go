@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A worker takes each attempt that it is sent. So the node counts its slots, its memory and the limits of its
@@ -68,7 +68,7 @@ type need struct {
 	function string // see [Config].BoundAs
 	options  *history.TaskOptions
 	bytes    int
-	unread   bool // see [leader.ActivityTask]
+	unread   bool // see [contract.ActivityTask]
 	from     peer.NodeID
 	invites  string // the process that is invited to an early episode
 }
@@ -127,7 +127,7 @@ func (g *Gateway) closeRoom(l *link) {
 
 // Take gives an attempt to a worker of this node, and does not block. After a refusal it calls tell when a worker
 // may have room for the attempts of node from. It does not call it for a new worker: all nodes hear of that.
-func (g *Gateway) Take(task *leader.ActivityTask, hooks Hooks, from peer.NodeID, tell func()) (*Lease, Refusal) {
+func (g *Gateway) Take(task *contract.ActivityTask, hooks Hooks, from peer.NodeID, tell func()) (*Lease, Refusal) {
 	work := task.Work()
 	if g.cfg.BoundAs != nil {
 		work = g.cfg.BoundAs(work)

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A side connection is a link like any other, but no worker of its own; see [workerwire.NoteSide]. It gets work once the
@@ -46,7 +46,7 @@ func (g *Gateway) takeSide(l *link) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if l.worker.Go != nil || l.claims != nil {
-		return fmt.Errorf("%w: a side connection says so in its first note", leader.ErrInvalid)
+		return fmt.Errorf("%w: a side connection says so in its first note", api.ErrInvalid)
 	}
 	l.isSide = true
 	return nil

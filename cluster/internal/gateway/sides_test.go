@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The directory shows the newer connection while the old one is removed, and does not change again.
@@ -22,7 +22,7 @@ func TestNewerOfferAtTheStartOfTheGraceEndsIt(t *testing.T) {
 		o.Names[history.ActivityWork], o.Limits[history.ActivityWork] = []string{"a", "b"}, 8
 		w.say(workerwire.NoteOffer, o)
 		ended := make(chan struct{})
-		if le, _ := g.Take(leaseTask(1, "a", 1), Hooks{Ended: func(leader.ActivityResult, <-chan struct{}) { close(ended) }}, "n1", nil); le == nil {
+		if le, _ := g.Take(leaseTask(1, "a", 1), Hooks{Ended: func(contract.ActivityResult, <-chan struct{}) { close(ended) }}, "n1", nil); le == nil {
 			t.Fatal("no lease")
 		}
 		g.cfg.Changed = func() {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 func TestAWorkerThatIsSilentInALargeMessageGetsNoAttempts(t *testing.T) {
@@ -24,7 +24,7 @@ func TestAWorkerThatIsSilentInALargeMessageGetsNoAttempts(t *testing.T) {
 		told := 0
 		take := func() bool {
 			id++
-			lease, _ := g.Take(leaseTask(id, "a", 1), Hooks{Ended: func(leader.ActivityResult, <-chan struct{}) {}}, "n1", func() { told++ })
+			lease, _ := g.Take(leaseTask(id, "a", 1), Hooks{Ended: func(contract.ActivityResult, <-chan struct{}) {}}, "n1", func() { told++ })
 			synctest.Wait()
 			return lease != nil
 		}

@@ -3,9 +3,10 @@ package gateway
 import (
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The items of streams that are on their way from workers to leaders are bounded, for a link and for the node. What
@@ -24,12 +25,12 @@ func (l *link) takeMayWrite([]byte) error {
 }
 
 // takeWrites passes on what the attempts of a worker have written, and later tells the worker the verdicts.
-func (g *Gateway) takeWrites(l *link, all []leader.Writes) error {
+func (g *Gateway) takeWrites(l *link, all []contract.Writes) error {
 	for _, w := range all {
 		if w.Attempt.Partition != all[0].Attempt.Partition {
-			return fmt.Errorf("%w: one note has writes for several partitions", leader.ErrInvalid)
+			return fmt.Errorf("%w: one note has writes for several partitions", api.ErrInvalid)
 		} else if err := partition.ValidateWritten(w.Written); err != nil {
-			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+			return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 		}
 	}
 	passed, refused, bytes := g.admitWrites(l, all)
@@ -39,7 +40,7 @@ func (g *Gateway) takeWrites(l *link, all []leader.Writes) error {
 	if len(passed) == 0 {
 		return nil
 	}
-	g.cfg.Write(passed, func(verdicts []leader.WriteVerdict) {
+	g.cfg.Write(passed, func(verdicts []contract.WriteVerdict) {
 		answers := make([]workerwire.WriteVerdict, len(passed))
 		for i, w := range passed {
 			answers[i] = workerwire.WriteVerdict{Attempt: w.Attempt, Verdict: verdicts[i]}
@@ -53,16 +54,16 @@ func (g *Gateway) takeWrites(l *link, all []leader.Writes) error {
 }
 
 // admitWrites counts the writes that may go to a leader, and answers the others.
-func (g *Gateway) admitWrites(l *link, all []leader.Writes) (passed []leader.Writes, refused []workerwire.WriteVerdict, bytes int) {
+func (g *Gateway) admitWrites(l *link, all []contract.Writes) (passed []contract.Writes, refused []workerwire.WriteVerdict, bytes int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, w := range all {
 		size := w.Written.Bytes() + writesOverhead
 		switch le := l.leases[w.Attempt]; {
 		case le == nil || le.ended:
-			refused = append(refused, workerwire.WriteVerdict{Attempt: w.Attempt, Verdict: leader.WriteUnwanted})
+			refused = append(refused, workerwire.WriteVerdict{Attempt: w.Attempt, Verdict: contract.WriteUnwanted})
 		case l.writing+size > maxWritingOfLink || g.writing+size > maxWriting:
-			refused = append(refused, workerwire.WriteVerdict{Attempt: w.Attempt, Verdict: leader.WriteAgain})
+			refused = append(refused, workerwire.WriteVerdict{Attempt: w.Attempt, Verdict: contract.WriteAgain})
 		default:
 			l.writing, g.writing, bytes = l.writing+size, g.writing+size, bytes+size
 			passed = append(passed, w)

@@ -7,10 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func oneStream(s history.StreamWrite) history.Written {
@@ -20,12 +21,12 @@ func oneStream(s history.StreamWrite) history.Written {
 func TestWritesOfAWorkerAreItsOwnAndBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, task := leaseGateway(t), leaseTask(1, "a", 1)
-		var waiting []func([]leader.WriteVerdict)
-		g.cfg.Write = func(_ []leader.Writes, done func([]leader.WriteVerdict)) { waiting = append(waiting, done) }
+		var waiting []func([]contract.WriteVerdict)
+		g.cfg.Write = func(_ []contract.Writes, done func([]contract.WriteVerdict)) { waiting = append(waiting, done) }
 		owner := connectLeaseWorker(t, g, "h", "owner")
-		g.Take(task, Hooks{Ended: func(leader.ActivityResult, <-chan struct{}) {}}, "n1", nil)
+		g.Take(task, Hooks{Ended: func(contract.ActivityResult, <-chan struct{}) {}}, "n1", nil)
 		other := connectLeaseWorker(t, g, "h", "other")
-		note := []leader.Writes{{Attempt: task.Attempt, Written: oneStream(history.StreamWrite{Stream: "s", Items: []history.Payload{make([]byte, history.MaxStreamItemBytes)}})}}
+		note := []contract.Writes{{Attempt: task.Attempt, Written: oneStream(history.StreamWrite{Stream: "s", Items: []history.Payload{make([]byte, history.MaxStreamItemBytes)}})}}
 
 		if other.say(workerwire.NoteWrite, note); len(waiting) > 0 || !slices.Contains(other.heard, workerwire.NoteWritten) {
 			t.Errorf("%d writes of another worker were passed on, and it heard %v", len(waiting), other.heard)
@@ -37,7 +38,7 @@ func TestWritesOfAWorkerAreItsOwnAndBounded(t *testing.T) {
 			t.Errorf("%d writes are on their way", len(waiting))
 		}
 		for _, done := range waiting {
-			done([]leader.WriteVerdict{leader.WriteStored})
+			done([]contract.WriteVerdict{contract.WriteStored})
 		}
 		if synctest.Wait(); g.writing != 0 || len(owner.heard) != 1+40 {
 			t.Errorf("%d bytes still count, and the worker heard %d notes", g.writing, len(owner.heard))
@@ -59,9 +60,9 @@ func TestInvalidWritesEndTheLink(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g := leaseGateway(t)
 			writes, ends := connectLeaseWorker(t, g, "h", "writes"), connectLeaseWorker(t, g, "h", "ends")
-			writes.say(workerwire.NoteWrite, []leader.Writes{{Written: w}})
-			ends.say(workerwire.NoteEnded, workerwire.Ended{Result: leader.ActivityResult{Written: w}})
-			if a, b := <-writes.ended, <-ends.ended; !errors.Is(a, leader.ErrInvalid) || !errors.Is(b, leader.ErrInvalid) {
+			writes.say(workerwire.NoteWrite, []contract.Writes{{Written: w}})
+			ends.say(workerwire.NoteEnded, workerwire.Ended{Result: contract.ActivityResult{Written: w}})
+			if a, b := <-writes.ended, <-ends.ended; !errors.Is(a, api.ErrInvalid) || !errors.Is(b, api.ErrInvalid) {
 				t.Errorf("%s: %v; in a result: %v", name, a, b)
 			}
 		})

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A leader checks what user code can get wrong: IDs, names, the order of decisions, payloads. For the rest it relies
@@ -55,7 +55,7 @@ func checkFailure(f *history.Failure) error {
 }
 
 // CheckQuery reports why the answer of a worker cannot be given to a client. It shortens a failure.
-func CheckQuery(a *leader.QueryAnswer) error {
+func CheckQuery(a *api.QueryAnswer) error {
 	if err := checkFailure(a.Failure); err != nil {
 		return fmt.Errorf("the answer of the worker is invalid: %w", err)
 	}

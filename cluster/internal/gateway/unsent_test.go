@@ -4,9 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestUnsentEpisodeIsRefusedAndNotLost(t *testing.T) {
@@ -18,7 +18,7 @@ func TestUnsentEpisodeIsRefusedAndNotLost(t *testing.T) {
 		{Worker: "gone", Method: steps.MethodPiece}, // of a long history; it may overtake its episode
 	} {
 		_, err := g.callHere(t.Context(), call)
-		if !errors.Is(err, leader.ErrOverloaded) || errors.Is(err, peer.ErrUnreachable) {
+		if !errors.Is(err, api.ErrOverloaded) || errors.Is(err, peer.ErrUnreachable) {
 			t.Errorf("%s, %s: %v", call.Worker, call.Method, err)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -55,7 +54,7 @@ func KindOf(op *api.Operation) Kind {
 }
 
 // Call admits a call whose request of so many bytes has been read. Give the bytes that it returns back to b.Calls
-// when the call has ended. Error: [leader.OverloadError].
+// when the call has ended. Error: [api.OverloadError].
 func Call(b *memory.Budget, kind Kind, requestBytes int) (taken int64, err error) {
 	taken = callBytes
 	if requestBytes <= LargeBytes {
@@ -81,7 +80,7 @@ func count(calls *memory.Pool, kind Kind, bytes int64) error {
 }
 
 // Large waits for room for a request of more than [LargeBytes]. Then read the request, and call begin. Call end
-// when the call has ended. Errors: [leader.OverloadError], and that of ctx.
+// when the call has ended. Errors: [api.OverloadError], and that of ctx.
 func Large(ctx context.Context, b *memory.Budget, kind Kind, requestBytes int) (begin, end func(), err error) {
 	const queuedBytes = callBytes + LargeBytes
 	if err := count(b.Calls, kind, queuedBytes); err != nil {
@@ -134,5 +133,5 @@ func Answer(b *memory.Budget, sizeBytes func() int) error {
 
 // Refusal returns the error for a call that the node has no memory for.
 func Refusal(what string) error {
-	return &leader.OverloadError{Reason: "the node has no memory for " + what, RetryAfter: retryAfter}
+	return &api.OverloadError{Reason: "the node has no memory for " + what, RetryAfter: retryAfter}
 }

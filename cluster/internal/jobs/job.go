@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Hub is the task hub of all jobs. Clients cannot name it, because whoever starts an orchestration in it
@@ -90,7 +90,7 @@ type Cluster interface {
 	Page(ctx context.Context, j Job, after string, limit int) (ids []history.InstanceID, next string, err error)
 	// Apply changes an instance, once for each identity. It returns [ErrSkipped] if the change does not
 	// fit the instance as it is now, and an [ErrAgain] if the call must be repeated. For below, see [Progress].
-	Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error)
+	Apply(ctx context.Context, c history.Change, instance api.InstanceRef, identity api.RequestIdentity) (below int64, err error)
 	// Matching returns those instances that match the filter of a job now.
 	Matching(ctx context.Context, j Job, ids []history.InstanceID) ([]history.InstanceID, error)
 }
@@ -290,7 +290,7 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 		// The answer to a purge is remembered without its instance. So each instance has a request of its
 		// own, and its ID does not contain that of the instance. It is the same in all attempts.
 		request := history.ChildExecution(attempt.Execution+"/"+history.ExecutionID(id), attempt.TaskID)
-		below, err := c.Apply(ctx, in.Change.change(), leader.InstanceRef{Hub: in.Hub, ID: id}, leader.RequestIdentity{ID: string(request), Sent: in.Sent})
+		below, err := c.Apply(ctx, in.Change.change(), api.InstanceRef{Hub: in.Hub, ID: id}, api.RequestIdentity{ID: string(request), Sent: in.Sent})
 		mu.Lock()
 		defer mu.Unlock()
 		out.Progress.Below += below
@@ -299,7 +299,7 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 			out.Progress.Done++
 		case errors.Is(err, ErrSkipped):
 			out.Progress.Skipped++
-		case errors.Is(err, leader.ErrRequestExpired) && actions.Of(in.Change.Action).Repeatable:
+		case errors.Is(err, api.ErrRequestExpired) && actions.Of(in.Change.Action).Repeatable:
 			out.Late = append(out.Late, id)
 		case errors.Is(err, ErrAgain) || ctx.Err() != nil:
 			unclear = fmt.Errorf("%s %q: %w", in.Change.Action, id, err)

@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // tagHub is the tag of a job with the task hub that it changes.
@@ -19,13 +18,13 @@ func OfHub(hub history.TaskHub) history.Filter {
 }
 
 // Belongs reports whether an orchestration in [Hub] is a job of a task hub.
-func Belongs(in leader.Instance, hub history.TaskHub) bool { return in.Tags[tagHub] == string(hub) }
+func Belongs(in api.Instance, hub history.TaskHub) bool { return in.Tags[tagHub] == string(hub) }
 
 // Start returns the request that starts a job.
-func Start(id history.InstanceID, execution history.ExecutionID, j Job, identity leader.RequestIdentity) (leader.StartRequest, error) {
+func Start(id history.InstanceID, execution history.ExecutionID, j Job, identity api.RequestIdentity) (api.StartRequest, error) {
 	input, err := json.Marshal(State{Job: j})
-	return leader.StartRequest{
-		Instance: leader.InstanceRef{Hub: Hub, ID: id}, Execution: execution, Name: Orchestration.Name(), Input: input,
+	return api.StartRequest{
+		Instance: api.InstanceRef{Hub: Hub, ID: id}, Execution: execution, Name: Orchestration.Name(), Input: input,
 		Tags: map[string]string{tagHub: string(j.Hub)}, Identity: identity, RandomID: true,
 	}, err
 }

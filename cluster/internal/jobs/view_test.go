@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // When a job has ended, its numbers add up: orchestrations that it did not find any more count as skipped.
 func TestDescribe(t *testing.T) {
 	job := Job{Hub: "h", Change: history.Change{Action: history.Suspend}, Matched: 10, Caller: "alice"}
-	start, err := Start("j", "x", job, leader.RequestIdentity{ID: "j", Sent: time.Unix(1, 0)})
+	start, err := Start("j", "x", job, api.RequestIdentity{ID: "j", Sent: time.Unix(1, 0)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func TestDescribe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	in := leader.Instance{Ref: start.Instance, Input: start.Input, Tags: start.Tags, Status: history.Running, CustomStatus: progress}
+	in := api.Instance{Ref: start.Instance, Input: start.Input, Tags: start.Tags, Status: history.Running, CustomStatus: progress}
 	if v, err := Describe(in); err != nil || v.Skipped != 1 || v.Caller != "alice" || !Belongs(in, "h") {
 		t.Errorf("while it runs: %+v, %v", v, err)
 	}

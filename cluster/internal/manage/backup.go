@@ -310,10 +310,10 @@ func (bk *Backups) handleEndBackup(_ context.Context, _ peer.NodeID, cut uint64)
 
 // RecordBackup records that a backup has just been completed in its store; see [api.Cluster].LastBackup. cluster
 // is [Cut].Cluster.
-// Errors: [leader.ErrInvalid], ErrUnavailable.
+// Errors: [api.ErrInvalid], ErrUnavailable.
 func (bk *Backups) RecordBackup(ctx context.Context, cluster string) error {
 	if l := bk.layouts.Current(); l != nil && cluster != l.Cluster {
-		return fmt.Errorf("%w: record a backup: it is of cluster %q, and this is cluster %s", leader.ErrInvalid, cluster, l.Cluster)
+		return fmt.Errorf("%w: record a backup: it is of cluster %q, and this is cluster %s", api.ErrInvalid, cluster, l.Cluster)
 	}
 	return bk.admin.atSystemLeader(ctx, func(to peer.NodeID, _ api.Cluster) error { return bk.recordBackupAt(ctx, to, cluster) })
 }

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // SetCanary sets the canary of a task hub, or ends it if it is the zero value. It returns when that is committed.
@@ -23,7 +23,7 @@ func (hs *Hubs) SetCanary(ctx context.Context, hub history.TaskHub, c history.Ca
 	}
 	if c != (history.Canary{}) {
 		if err := c.Check(); err != nil {
-			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+			return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 		}
 		c = history.Canary{Release: history.ReleaseName(c.Release), Percent: c.Percent, AutoStop: c.AutoStop, Since: hs.clock().UTC()}
 	}
@@ -78,7 +78,7 @@ func (hs *Hubs) findKeptRun(ctx context.Context, hub history.TaskHub, release st
 // checkHubOfWorkers returns an error unless workers can connect to a task hub of that name.
 func checkHubOfWorkers(hub history.TaskHub) error {
 	if hub == jobs.Hub {
-		return fmt.Errorf("%w: the task hub %q belongs to the cluster", leader.ErrInvalid, hub)
+		return fmt.Errorf("%w: the task hub %q belongs to the cluster", api.ErrInvalid, hub)
 	}
 	return history.ValidateTaskHub(hub)
 }
@@ -109,8 +109,8 @@ func (hs *Hubs) releaseRuns(ctx context.Context, hub history.TaskHub, open int, 
 	}
 	all := make([]partition.ReleaseRuns, len(parts))
 	return all, route.InParallel(len(parts), func(i int) (err error) {
-		sample := leader.SampleRequest{Partition: parts[i].ID, Hub: hub, Records: max(codeRecords/len(parts), minSampleRecords)}
-		if all[i], err = route.ReleaseRuns.Read(ctx, hs.router, leader.ReleasesRequest{Sample: sample, Open: open / len(parts), Since: since}); err != nil {
+		sample := api.SampleRequest{Partition: parts[i].ID, Hub: hub, Records: max(codeRecords/len(parts), minSampleRecords)}
+		if all[i], err = route.ReleaseRuns.Read(ctx, hs.router, api.ReleasesRequest{Sample: sample, Open: open / len(parts), Since: since}); err != nil {
 			return fmt.Errorf("look at partition %d: %w", sample.Partition, err)
 		}
 		return nil

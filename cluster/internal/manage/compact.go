@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -87,7 +88,7 @@ func (ad *Admin) barrierHere(ctx context.Context, l *leader.Leader, partition ui
 	}
 	index, err := r.Group.Barrier()
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", leader.ErrNotLeading, err)
+		return 0, fmt.Errorf("%w: %w", api.ErrNotLeading, err)
 	}
 	return index, nil
 }

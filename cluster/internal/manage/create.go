@@ -7,7 +7,6 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // createPause is the time between two attempts to create a cluster.
@@ -18,7 +17,7 @@ const createPause = 100 * time.Millisecond
 // one and changes nothing. When ctx is done, the error is that of ctx, and the result says what is missing.
 func (ad *Admin) CreateCluster(ctx context.Context, nodes int) (c api.Creation, err error) {
 	if nodes < 1 {
-		return c, fmt.Errorf("%w: a cluster of %d nodes; it needs at least one", leader.ErrInvalid, nodes)
+		return c, fmt.Errorf("%w: a cluster of %d nodes; it needs at least one", api.ErrInvalid, nodes)
 	}
 	for {
 		if id := ad.control.Bootstrap.Existing(); id != "" {

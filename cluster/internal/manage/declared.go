@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/declared"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -22,28 +22,28 @@ func (fl *Flow) DeclareSchedules(ctx context.Context) {
 		Release: release,
 		Get: func(ctx context.Context, name string) (schedule.View, bool, error) {
 			known, err := fl.Schedule(ctx, hub, name)
-			if errors.Is(err, leader.ErrNotFound) {
+			if errors.Is(err, api.ErrNotFound) {
 				return known, false, nil
 			}
 			return known, err == nil, err
 		},
 		Declare: func(ctx context.Context, spec schedule.Spec) (bool, error) {
-			who := leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
+			who := api.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
 			a, err := fl.ChangeSchedule(ctx, hub, spec.Name, schedule.Command{Action: schedule.Declare, Spec: &spec, Release: release}, who)
 			return a.Changed, err
 		},
 		Ready: func() bool { return len(fl.code.Withheld()) == 0 },
 		DeclareQueue: func(ctx context.Context, d history.QueueDeclaration) (bool, error) {
-			return fl.DeclareQueue(ctx, hub, d, leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()})
+			return fl.DeclareQueue(ctx, hub, d, api.RequestIdentity{ID: rand.Text(), Sent: time.Now()})
 		},
 		QueuesDeclared: sync.OnceFunc(func() { close(fl.queuesDeclared) }),
-		Final:          func(err error) bool { return errors.Is(err, leader.ErrInvalid) },
+		Final:          func(err error) bool { return errors.Is(err, api.ErrInvalid) },
 		Reachable:      func() bool { return fl.layouts.Current() != nil },
 	}, fl.code.Registry, fl.log).Follow(ctx)
 }
 
 // declareSchedule is [Flow.ChangeSchedule] for a declaration. Only a node knows which releases run.
-func (fl *Flow) declareSchedule(ctx context.Context, signal leader.SignalRequest, s *schedule.State, c schedule.Command) (schedule.Answer, error) {
+func (fl *Flow) declareSchedule(ctx context.Context, signal api.SignalRequest, s *schedule.State, c schedule.Command) (schedule.Answer, error) {
 	hub := signal.Entity.Hub
 	a, _ := s.Answer(c.Request) // it is empty unless the request is repeated
 	switch old := fl.layouts.Current().FormatLevel < schedule.Level; {
@@ -52,7 +52,7 @@ func (fl *Flow) declareSchedule(ctx context.Context, signal leader.SignalRequest
 	case old:
 		c.Action, c.Release = schedule.Create, ""
 		_, err := fl.sendToSchedule(ctx, signal, s, c)
-		if a.Changed = err == nil; errors.Is(err, leader.ErrExists) {
+		if a.Changed = err == nil; errors.Is(err, api.ErrExists) {
 			err = nil
 		}
 		return a, err
@@ -65,17 +65,17 @@ func (fl *Flow) declareSchedule(ctx context.Context, signal leader.SignalRequest
 
 // DeclareQueue gives a queue the limits of a program, unless those of another release count. It reports whether the
 // cluster tells releases apart, so that the program must declare the queue again later. Errors: as for [Flow.ChangeQueue].
-func (fl *Flow) DeclareQueue(ctx context.Context, hub history.TaskHub, d history.QueueDeclaration, who leader.RequestIdentity) (follows bool, _ error) {
+func (fl *Flow) DeclareQueue(ctx context.Context, hub history.TaskHub, d history.QueueDeclaration, who api.RequestIdentity) (follows bool, _ error) {
 	if err := fl.router.AwaitLayout(ctx); err != nil {
 		return false, err
 	}
 	if len(d.Release) > maxDeclarerBytes {
-		return false, fmt.Errorf("%w: the name of the release has more than %d bytes", leader.ErrInvalid, maxDeclarerBytes)
+		return false, fmt.Errorf("%w: the name of the release has more than %d bytes", api.ErrInvalid, maxDeclarerBytes)
 	}
 	change := history.QueueChange{Queue: d.Queue, Declared: &d.Limits}
 	if follows = d.Release != "" && fl.layouts.FormatLevel() >= history.DeclarersLevel; follows {
 		q, err := fl.Queue(ctx, hub, history.QueueQuery{Queue: d.Queue, Max: 1})
-		if err != nil && !errors.Is(err, leader.ErrNotFound) {
+		if err != nil && !errors.Is(err, api.ErrNotFound) {
 			return true, err
 		}
 		switch gone := fl.hosts.RetiredReleases(hub, q.Declarers.Heard); {

@@ -184,7 +184,7 @@ type News struct {
 }
 
 // Changes returns the newest news as soon as its number is higher than seen. There is news after something
-// was committed, or a node or a leader came or went. Errors: [rpc.ErrUnavailable], [leader.ErrOverloaded] and
+// was committed, or a node or a leader came or went. Errors: [rpc.ErrUnavailable], [api.ErrOverloaded] and
 // that of the context.
 func (ad *Admin) Changes(ctx context.Context, seen uint64) (News, error) {
 	newest, err := ad.feed.Changes(ctx, seen)

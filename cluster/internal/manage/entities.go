@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // EntitiesQuery selects entities of a task hub, and a page of them.
@@ -36,7 +36,7 @@ type EntitiesQuery struct {
 
 // EntitiesList is a page of the answer, by partition and ID.
 type EntitiesList struct {
-	Entities []leader.Entity
+	Entities []api.Entity
 	// Token asks for the next page; empty on the last page.
 	Token string
 }
@@ -68,7 +68,7 @@ func (rs *Runs) Entities(ctx context.Context, q EntitiesQuery) (EntitiesList, er
 		if p.ID < at.partition {
 			continue
 		}
-		req := leader.EntitiesRequest{
+		req := api.EntitiesRequest{
 			Partition: p.ID, Hub: q.Hub, Prefix: q.Prefix, State: q.State, Transient: q.Transient, From: q.From, To: q.To,
 		}
 		if p.ID == at.partition {
@@ -119,22 +119,22 @@ func (rs *Runs) parseToken(text string) (pageToken, error) {
 	}
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(b) < 4 {
-		return pageToken{}, fmt.Errorf("%w: the token %q is not one of a list of entities", leader.ErrInvalid, text)
+		return pageToken{}, fmt.Errorf("%w: the token %q is not one of a list of entities", api.ErrInvalid, text)
 	}
 	if partitions, l := int(binary.BigEndian.Uint16(b)), rs.layouts.Current(); partitions != 0 && l != nil && partitions != len(l.Partitions) {
-		return pageToken{}, fmt.Errorf("%w: the token %q is not one of a cluster with %d partitions; list again from the beginning", leader.ErrInvalid, text, len(l.Partitions))
+		return pageToken{}, fmt.Errorf("%w: the token %q is not one of a cluster with %d partitions; list again from the beginning", api.ErrInvalid, text, len(l.Partitions))
 	}
 	return pageToken{uint32(binary.BigEndian.Uint16(b[2:])), history.InstanceID(b[4:])}, nil
 }
 
 // DescribeEntity reads an entity with what waits for it. An entity that was never used is not an error.
-func (rs *Runs) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
+func (rs *Runs) DescribeEntity(ctx context.Context, ref api.InstanceRef) (history.EntityDetail, error) {
 	d, err := route.EntityDetail.Invoke(ctx, rs.router, ref)
 	d.State = history.JSONPayload(scheduled.HideSeed(ref.ID, history.Payload(d.State)))
 	if err != nil || d.Parked == "" && d.QueueLength == 0 {
 		return d, err
 	}
-	e, err := rs.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	e, err := rs.Entity(ctx, api.EntityStatusRequest{Entity: ref})
 	d.Causes = e.Causes
 	for _, c := range d.Causes {
 		if c.Kind == history.WaitsForCode {
@@ -150,7 +150,7 @@ const maxRedatedCalls = 5
 // CallEntity runs an operation of an entity, and returns its outcome. The request is repeated until there is one, but
 // the operation runs only once. A request without an identity gets one. Errors: [rpc.ErrUnavailable],
 // and those of [leader.Leader.Call].
-func (rs *Runs) CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error) {
+func (rs *Runs) CallEntity(ctx context.Context, req api.CallRequest) (history.OperationResult, error) {
 	if req.MessageID != "" {
 		if err := rs.router.AwaitLayout(ctx); err != nil {
 			return history.OperationResult{}, err
@@ -165,10 +165,10 @@ func (rs *Runs) CallEntity(ctx context.Context, req leader.CallRequest) (history
 	if req.Identity.ID != "" {
 		return route.Call.Await(ctx, rs.router, req)
 	}
-	req.Identity = leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
+	req.Identity = api.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
 	for redated := 0; ; redated++ {
 		result, err := route.Call.Await(ctx, rs.router, req)
-		expired, ok := errors.AsType[*leader.ExpiredError](err) // only if no try was executed
+		expired, ok := errors.AsType[*api.ExpiredError](err) // only if no try was executed
 		if !ok || redated == maxRedatedCalls {
 			return result, err
 		}

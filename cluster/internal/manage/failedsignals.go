@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // FailedSignalsQuery selects failed signals of a task hub, and a page of them.
@@ -20,7 +20,7 @@ type FailedSignalsQuery struct {
 	// Events lists the dropped events instead.
 	Events bool
 
-	unread, exact bool // as in [leader.FailedSignalsRequest]
+	unread, exact bool // as in [api.FailedSignalsRequest]
 }
 
 // FailedSignalsList is a page of the answer, by partition and entity. The signals of one entity come together,
@@ -42,12 +42,12 @@ func (rs *Runs) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list F
 		return list, err
 	}
 	size := 0
-	only, known := rs.router.PartitionOf(leader.InstanceRef{Hub: q.Hub, ID: q.Prefix})
+	only, known := rs.router.PartitionOf(api.InstanceRef{Hub: q.Hub, ID: q.Prefix})
 	for _, p := range parts { // by ID
 		if p.ID < at.partition || q.exact && known && p.ID != only {
 			continue
 		}
-		req := leader.FailedSignalsRequest{Partition: p.ID, Hub: q.Hub, Prefix: q.Prefix, Events: q.Events, Unread: q.unread, Exact: q.exact}
+		req := api.FailedSignalsRequest{Partition: p.ID, Hub: q.Hub, Prefix: q.Prefix, Events: q.Events, Unread: q.unread, Exact: q.exact}
 		if p.ID == at.partition {
 			req.After = at.after
 		}
@@ -73,8 +73,8 @@ func (rs *Runs) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list F
 
 // DismissFailedSignals deletes the signals of an entity that failed up to a time, or the dropped events for the ID
 // of an orchestration. It returns when that is committed.
-// Errors: [rpc.ErrUnavailable], [local.ErrNeedsUpgrade], [leader.ErrInvalid].
-func (rs *Runs) DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error {
+// Errors: [rpc.ErrUnavailable], [local.ErrNeedsUpgrade], [api.ErrInvalid].
+func (rs *Runs) DismissFailedSignals(ctx context.Context, req api.DismissRequest) error {
 	if req.Unread && rs.layouts.FormatLevel() < history.UnhandledLevel {
 		return fmt.Errorf("%w before it can dismiss unread events", local.ErrNeedsUpgrade)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -13,17 +14,16 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // ForkRequest starts an instance that begins with a part of another one's history.
 type ForkRequest struct {
-	Instance  leader.InstanceRef // the other one
-	Run       leader.Run
+	Instance  api.InstanceRef // the other one
+	Run       api.Run
 	Event     int64              // the position of the last event that the fork may have, from 1
 	As        history.InstanceID // the ID of the fork
 	Execution history.ExecutionID
-	Identity  leader.RequestIdentity
+	Identity  api.RequestIdentity
 	// Undone says what happens to steps that a saga has undone after Event.
 	Undone history.Undone
 }
@@ -34,8 +34,8 @@ func (rp *Repairs) Fork(ctx context.Context, req ForkRequest) (event int64, err 
 	if err := rp.checkRewindOptions(ctx, req.Undone, nil); err != nil {
 		return 0, err
 	}
-	fork := leader.ForkRequest{
-		Instance: leader.InstanceRef{Hub: req.Instance.Hub, ID: req.As}, Execution: req.Execution, Of: req.Instance.ID, Identity: req.Identity,
+	fork := api.ForkRequest{
+		Instance: api.InstanceRef{Hub: req.Instance.Hub, ID: req.As}, Execution: req.Execution, Of: req.Instance.ID, Identity: req.Identity,
 	}
 	var read historyMemory
 	defer read.release()
@@ -47,7 +47,7 @@ func (rp *Repairs) Fork(ctx context.Context, req ForkRequest) (event int64, err 
 		fork.Refusal, fork.Scheduled = rp.admission.Check(ctx, req.Instance.Hub), again.Scheduled
 		err = again.Do(ctx, req.Identity, func() error {
 			if again.Refusal != "" {
-				return fmt.Errorf("%w: %s", leader.ErrNotForkable, again.Refusal)
+				return fmt.Errorf("%w: %s", api.ErrNotForkable, again.Refusal)
 			}
 			_, err := route.Fork.Invoke(ctx, rp.router, fork)
 			return err
@@ -66,20 +66,20 @@ func (rp *Repairs) Fork(ctx context.Context, req ForkRequest) (event int64, err 
 }
 
 // PreviewFork says what [Repairs.Fork] would do. It changes nothing. req.As may be empty.
-// Errors: [leader.ErrNotFound], [leader.ErrInvalid].
+// Errors: [api.ErrNotFound], [api.ErrInvalid].
 func (rp *Repairs) PreviewFork(ctx context.Context, req ForkRequest) (p history.Preview, err error) {
 	if err := rp.checkRewindOptions(ctx, req.Undone, nil); err != nil {
 		return p, err
 	}
 	var read historyMemory
 	defer read.release()
-	var fork leader.ForkRequest
+	var fork api.ForkRequest
 	event, err := rp.copyHistory(ctx, req, &read, &fork, &p)
 	if err == nil {
 		_, err = partition.ReadFork(fork.Past, fork.Payloads, req.Instance.ID) // the checks of the fork's leader
 	}
 	if err == nil && req.As != "" {
-		err = rp.checkFreeID(ctx, leader.InstanceRef{Hub: req.Instance.Hub, ID: req.As})
+		err = rp.checkFreeID(ctx, api.InstanceRef{Hub: req.Instance.Hub, ID: req.As})
 	}
 	var again scheduled.Reopening
 	if err == nil {
@@ -88,12 +88,12 @@ func (rp *Repairs) PreviewFork(ctx context.Context, req ForkRequest) (p history.
 	switch {
 	case again.Refusal != "":
 		p.Refusal, p.Plan.Objections = preview.Sentences(again.Refusal), []history.Objection{again.Objection}
-	case errors.Is(err, leader.ErrNotForkable), errors.Is(err, leader.ErrExists):
+	case errors.Is(err, api.ErrNotForkable), errors.Is(err, api.ErrExists):
 		p.Refusal = preview.Sentences(err.Error())
 	case err != nil:
 		return history.Preview{}, err
 	case rp.layouts.Freeze().Stage != freeze.Thawed:
-		p.Refusal = preview.Sentences(leader.ErrFrozen.Error())
+		p.Refusal = preview.Sentences(api.ErrFrozen.Error())
 	default:
 		p.Consequences = []string{
 			fmt.Sprintf("A new orchestration begins with the first %d events of this one, which stays as it is.", event),
@@ -108,13 +108,13 @@ func (rp *Repairs) PreviewFork(ctx context.Context, req ForkRequest) (p history.
 }
 
 // checkFreeID returns an error unless a fork can have an ID.
-func (rp *Repairs) checkFreeID(ctx context.Context, ref leader.InstanceRef) error {
+func (rp *Repairs) checkFreeID(ctx context.Context, ref api.InstanceRef) error {
 	if err := history.ValidateOrchestrationID(ref.ID); err != nil {
 		return err
 	}
-	_, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+	_, err := rp.runs.Status(ctx, api.StatusRequest{Instance: ref})
 	if err == nil {
-		return fmt.Errorf("%w: %q; choose another ID for the fork", leader.ErrExists, ref.ID)
+		return fmt.Errorf("%w: %q; choose another ID for the fork", api.ErrExists, ref.ID)
 	}
 	return family.UnlessGone(err)
 }
@@ -125,18 +125,18 @@ const maxForkBytes = 32 << 20
 // copyHistory gives a fork the episodes with which it begins, and returns the position of their last event.
 // These are all that end at req.Event or before, without the end of the orchestration. To redo undone steps, they
 // may be fewer. dry gets the plan, unless it is nil.
-func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *historyMemory, fork *leader.ForkRequest, dry *history.Preview) (events int64, err error) {
+func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *historyMemory, fork *api.ForkRequest, dry *history.Preview) (events int64, err error) {
 	if req.Event < 1 {
-		return 0, fmt.Errorf("%w: there is no event %d; the first one is 1", leader.ErrInvalid, req.Event)
+		return 0, fmt.Errorf("%w: there is no event %d; the first one is 1", api.ErrInvalid, req.Event)
 	}
 	var point partition.ForkPoint
 	checks, unchecked := req.Undone.Choice() != history.KeepUndone, false
-	in, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: req.Run})
+	in, err := rp.runs.Status(ctx, api.StatusRequest{Instance: req.Instance, Run: req.Run})
 	switch {
 	case err != nil:
 		return 0, err
 	case in.OnWorker:
-		return 0, fmt.Errorf("%w: it runs on a worker, and SDKs derive IDs in the history from the instance ID; restart it under a new ID instead", leader.ErrNotForkable)
+		return 0, fmt.Errorf("%w: it runs on a worker, and SDKs derive IDs in the history from the instance ID; restart it under a new ID instead", api.ErrNotForkable)
 	case checks && in.Status.Ended():
 		notes, known, err := rp.replaySagaNotes(ctx, req.Instance)
 		if err != nil {
@@ -151,11 +151,11 @@ func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *histo
 	}
 	var ends []end // of each episode that is copied
 	size, seen, hasPlace := 0, int64(0), true
-	next := leader.HistoryRequest{Instance: req.Instance, Run: req.Run, Stored: true}
+	next := api.HistoryRequest{Instance: req.Instance, Run: req.Run, Stored: true}
 	for {
 		page, err := rp.runs.History(ctx, next)
-		if errors.Is(err, leader.ErrNotFound) && next.Execution != "" {
-			return 0, fmt.Errorf("%w: the history has changed meanwhile; look at it again", leader.ErrNotForkable)
+		if errors.Is(err, api.ErrNotFound) && next.Execution != "" {
+			return 0, fmt.Errorf("%w: the history has changed meanwhile; look at it again", api.ErrNotForkable)
 		}
 		if err != nil {
 			return 0, err
@@ -176,7 +176,7 @@ func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *histo
 			}
 			stored := page.Stored[i]
 			if size += stored.Bytes(); size > maxForkBytes {
-				return 0, fmt.Errorf("%w: the history up to event %d has more than %d MiB; choose an earlier event", leader.ErrNotForkable, req.Event, maxForkBytes>>20)
+				return 0, fmt.Errorf("%w: the history up to event %d has more than %d MiB; choose an earlier event", api.ErrNotForkable, req.Event, maxForkBytes>>20)
 			}
 			fork.Past, fork.Payloads, events = append(fork.Past, stored.Row), append(fork.Payloads, stored.Payloads...), seen
 			hasPlace = partition.HoldsPlaceAfter(episode, hasPlace)
@@ -186,7 +186,7 @@ func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *histo
 			break
 		}
 		if page.NextEpisode == 0 {
-			return 0, fmt.Errorf("%w: there is no event %d; the history has %d", leader.ErrInvalid, req.Event, seen)
+			return 0, fmt.Errorf("%w: there is no event %d; the history has %d", api.ErrInvalid, req.Event, seen)
 		}
 		if err := read.reserve(ctx, rp.memory.Replays); err != nil {
 			return 0, err
@@ -194,7 +194,7 @@ func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *histo
 		next.Execution, next.FromEpisode = page.Execution, page.NextEpisode
 	}
 	if events == 0 {
-		return 0, fmt.Errorf("%w: event %d is in the first turn; choose a later event, or restart the orchestration under a new ID", leader.ErrNotForkable, req.Event)
+		return 0, fmt.Errorf("%w: event %d is in the first turn; choose a later event, or restart the orchestration under a new ID", api.ErrNotForkable, req.Event)
 	}
 	plan := &history.Plan{}
 	if dry != nil {
@@ -211,7 +211,7 @@ func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *histo
 	}
 	if unchecked && point.MayLackNotes() {
 		plan.Objections = []history.Objection{history.ObjectionKeepOnly}
-		return 0, fmt.Errorf("%w: %s", leader.ErrNotForkable, preview.NoNotes)
+		return 0, fmt.Errorf("%w: %s", api.ErrNotForkable, preview.NoNotes)
 	}
 	last := ends[episodes-1]
 	if last.hasPlace {
@@ -221,7 +221,7 @@ func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *histo
 		}
 		if refusal != "" {
 			plan.Objections = []history.Objection{history.ObjectionDisplaced}
-			return 0, fmt.Errorf("%w: %s", leader.ErrNotForkable, refusal)
+			return 0, fmt.Errorf("%w: %s", api.ErrNotForkable, refusal)
 		}
 	}
 	fork.Past, fork.Payloads = fork.Past[:episodes], fork.Payloads[:last.payloads]
@@ -242,8 +242,8 @@ func byEpisode(events []history.Event) [][]history.Event {
 }
 
 // askScheduleToReopen returns what the schedule of an instance says if that runs again under the ID as.
-func (rp *Repairs) askScheduleToReopen(ctx context.Context, ref leader.InstanceRef, as history.InstanceID, avoidRepeats bool) (scheduled.Reopening, error) {
-	in, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+func (rp *Repairs) askScheduleToReopen(ctx context.Context, ref api.InstanceRef, as history.InstanceID, avoidRepeats bool) (scheduled.Reopening, error) {
+	in, err := rp.runs.Status(ctx, api.StatusRequest{Instance: ref})
 	if err != nil {
 		return scheduled.Reopening{}, err
 	}

@@ -16,7 +16,7 @@ import (
 var ErrThawed = api.Errorf(api.CodeRefused, "somebody has thawed the cluster")
 
 // FreezeCluster brings the cluster to a standstill, and waits for that. The cluster refuses changes with
-// leader.ErrFrozen, lets running activities end, and starts none. The freeze goes on if ctx ends first, and lasts
+// api.ErrFrozen, lets running activities end, and starts none. The freeze goes on if ctx ends first, and lasts
 // until [Admin.ThawCluster]. Errors: [ErrThawed], [rpc.ErrUnavailable].
 func (ad *Admin) FreezeCluster(ctx context.Context) error {
 	version, err := ad.BeginFreeze(ctx)

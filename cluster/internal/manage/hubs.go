@@ -27,7 +27,6 @@ import (
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Hubs reads and changes task hubs: their settings, and which releases of their workers get work.
@@ -81,7 +80,7 @@ func (hs *Hubs) TaskHubs(ctx context.Context) ([]api.TaskHub, error) {
 	}
 	for name := range l.Hubs {
 		if _, ok := counts[name]; !ok { // also those without orchestrations
-			counts[name] = leader.HubCount{}
+			counts[name] = api.HubCount{}
 		}
 	}
 	delete(counts, jobs.Hub) // clients cannot name it
@@ -94,7 +93,7 @@ func (hs *Hubs) TaskHubs(ctx context.Context) ([]api.TaskHub, error) {
 
 // SetTaskHub replaces the settings of a task hub; nil: from now on, it has those of all others. If fields
 // are given, only these change. The empty name stands for all task hubs without settings of their own. It
-// returns when the change is committed. Errors: ErrHubRefused, [leader.ErrInvalid],
+// returns when the change is committed. Errors: ErrHubRefused, [api.ErrInvalid],
 // ErrUnavailable.
 func (hs *Hubs) SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error {
 	if name != "" {
@@ -103,14 +102,14 @@ func (hs *Hubs) SetTaskHub(ctx context.Context, name history.TaskHub, settings *
 		}
 	}
 	if name == jobs.Hub {
-		return fmt.Errorf("%w: the task hub %q belongs to the cluster", leader.ErrInvalid, name)
+		return fmt.Errorf("%w: the task hub %q belongs to the cluster", api.ErrInvalid, name)
 	}
 	if settings == nil && len(fields) > 0 {
-		return fmt.Errorf("%w: the request names fields, but has no settings; send empty settings to clear these fields", leader.ErrInvalid)
+		return fmt.Errorf("%w: the request names fields, but has no settings; send empty settings to clear these fields", api.ErrInvalid)
 	}
 	if settings != nil {
 		if err := settings.Check(); err != nil {
-			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+			return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 		}
 		if settings.AcceptPlain {
 			if err := hs.checkAllKeepAcceptPlain(ctx); err != nil {
@@ -124,7 +123,7 @@ func (hs *Hubs) SetTaskHub(ctx context.Context, name history.TaskHub, settings *
 			return err
 		}
 		if _, err := settings.With(*settings, fields...); err != nil { // so each field exists
-			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+			return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 		}
 		if err := hs.checkPlainArchive(ctx, name, *settings, fields); err != nil {
 			return err
@@ -138,7 +137,7 @@ func (hs *Hubs) SetTaskHub(ctx context.Context, name history.TaskHub, settings *
 // changeHub asks the leader of the system group for a change of a task hub.
 func (hs *Hubs) changeHub(ctx context.Context, name history.TaskHub, ask func(to peer.NodeID, cluster string) error) error {
 	return hs.admin.atSystemLeader(ctx, func(to peer.NodeID, d api.Cluster) error {
-		if err := ask(to, d.ID); errors.Is(err, leader.ErrFrozen) {
+		if err := ask(to, d.ID); errors.Is(err, api.ErrFrozen) {
 			return fmt.Errorf("set task hub %q: %w", name, err)
 		} else if err != nil {
 			is := ErrHubRefused
@@ -164,7 +163,7 @@ func (hs *Hubs) changeHub(ctx context.Context, name history.TaskHub, ask func(to
 // [Hubs.SetTaskHub].
 func (hs *Hubs) DeleteTaskHub(ctx context.Context, name history.TaskHub) error {
 	if name == "" {
-		return fmt.Errorf("%w: delete a task hub: it has no name", leader.ErrInvalid)
+		return fmt.Errorf("%w: delete a task hub: it has no name", api.ErrInvalid)
 	}
 	return hs.SetTaskHub(ctx, name, &history.HubSettings{Deleted: true})
 }
@@ -274,7 +273,7 @@ func (hs *Hubs) emptySome(ctx context.Context, hub history.TaskHub) (int64, erro
 	}
 	var all atomic.Int64
 	err = route.InParallel(len(parts), func(i int) error {
-		done, err := route.EmptySome.Read(ctx, hs.router, leader.EmptyRequest{Partition: parts[i].ID, Hub: hub})
+		done, err := route.EmptySome.Read(ctx, hs.router, api.EmptyRequest{Partition: parts[i].ID, Hub: hub})
 		if err != nil {
 			return fmt.Errorf("delete instances of partition %d: %w", parts[i].ID, err)
 		}
@@ -290,7 +289,7 @@ func (hs *Hubs) checkArchive(place string) error {
 		return nil
 	}
 	if _, err := hs.openArchive(place); err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return nil
 }
@@ -308,7 +307,7 @@ func (hs *Hubs) checkPlainArchive(ctx context.Context, name history.TaskHub, nex
 	}
 	if next.ExposesArchive(before) {
 		return fmt.Errorf("%w: whoever can read an archive without keys sees all inputs and results; "+
-			"give it a public key of age (EncryptTo, or --encrypt-to), or choose that risk (PlainArchive, or --plain)", leader.ErrInvalid)
+			"give it a public key of age (EncryptTo, or --encrypt-to), or choose that risk (PlainArchive, or --plain)", api.ErrInvalid)
 	}
 	return nil
 }
@@ -323,7 +322,7 @@ func checkArchiveKeys(encryptTo string) error {
 		err = errors.New("there are only spaces")
 	}
 	if err != nil {
-		return fmt.Errorf("%w: keys of the archive: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: keys of the archive: %w", api.ErrInvalid, err)
 	}
 	return nil
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // ErrUnconfirmed: a filter matches more instances than the caller has confirmed. Nothing was done.
@@ -38,7 +37,7 @@ type JobRequest struct {
 	// 0: the caller expects no number in particular.
 	Confirmed bool
 	Expected  int64
-	Identity  leader.RequestIdentity
+	Identity  api.RequestIdentity
 }
 
 // StartJob starts a job that changes all instances that match a filter now. It returns how many these
@@ -46,7 +45,7 @@ type JobRequest struct {
 // Errors: [ErrUnconfirmed], [local.ErrNeedsUpgrade] if not all orchestrations are in the lists yet, and those
 // of [Runs.Instances] and [Runs.StartInstance].
 func (rp *Repairs) StartJob(ctx context.Context, r JobRequest) (matched int64, err error) {
-	if known, err := rp.Job(ctx, r.Hub, r.ID); err == nil || !errors.Is(err, leader.ErrNotFound) {
+	if known, err := rp.Job(ctx, r.Hub, r.ID); err == nil || !errors.Is(err, api.ErrNotFound) {
 		return known.Matched, err // an earlier attempt of this request has started it
 	}
 	if matched, err = rp.prepareJob(ctx, &r); err != nil {
@@ -64,7 +63,7 @@ func (rp *Repairs) StartJob(ctx context.Context, r JobRequest) (matched int64, e
 // returns the number of matching instances with a refusal because of that number.
 func (rp *Repairs) prepareJob(ctx context.Context, r *JobRequest) (matched int64, err error) {
 	if r.Filter, err = r.Change.Fitting(r.Filter); err != nil {
-		return 0, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return 0, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if err := rp.checkRewindOptions(ctx, r.Change.Undone, r.Change.Guard); err != nil {
 		return 0, err
@@ -96,11 +95,11 @@ func (rp *Repairs) prepareJob(ctx context.Context, r *JobRequest) (matched int64
 	return matched, nil
 }
 
-// Job describes a job of a task hub. Error: [leader.ErrNotFound].
+// Job describes a job of a task hub. Error: [api.ErrNotFound].
 func (rp *Repairs) Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (api.Job, error) {
-	in, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: id}, Payloads: true})
+	in, err := rp.runs.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: id}, Payloads: true})
 	if err == nil && !jobs.Belongs(in, hub) {
-		err = leader.ErrNotFound
+		err = api.ErrNotFound
 	}
 	if err != nil {
 		return api.Job{}, err
@@ -125,11 +124,11 @@ func (rp *Repairs) Jobs(ctx context.Context, hub history.TaskHub, cursor string)
 }
 
 // CancelJob ends a job before its next page. What it has changed stays changed.
-func (rp *Repairs) CancelJob(ctx context.Context, hub history.TaskHub, id history.InstanceID, identity leader.RequestIdentity) error {
+func (rp *Repairs) CancelJob(ctx context.Context, hub history.TaskHub, id history.InstanceID, identity api.RequestIdentity) error {
 	if _, err := rp.Job(ctx, hub, id); err != nil {
 		return err
 	}
-	return rp.runs.Cancel(ctx, leader.CancelRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: id}, Identity: identity})
+	return rp.runs.Cancel(ctx, api.CancelRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: id}, Identity: identity})
 }
 
 // JobRunner implements [jobs.Cluster].
@@ -154,7 +153,7 @@ func (r *JobRunner) Page(ctx context.Context, j jobs.Job, after string, limit in
 func (r *JobRunner) Matching(ctx context.Context, j jobs.Job, ids []history.InstanceID) (still []history.InstanceID, _ error) {
 	for _, id := range ids {
 		matches := false
-		in, err := r.repairs.runs.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: j.Hub, ID: id}})
+		in, err := r.repairs.runs.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: j.Hub, ID: id}})
 		if err == nil {
 			matches, err = r.repairs.trees.Matches(ctx, j.Filter, &in)
 		}
@@ -173,7 +172,7 @@ const changeTimeout = 30 * time.Second
 
 // bulkRewind describes a job of rewinds, so that it can leave children to the rewinds of their parents.
 func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRewind {
-	return family.BulkRewind{ID: id, Filter: j.Filter, Reaches: func(ctx context.Context, ref leader.InstanceRef) ([]history.InstanceID, error) {
+	return family.BulkRewind{ID: id, Filter: j.Filter, Reaches: func(ctx context.Context, ref api.InstanceRef) ([]history.InstanceID, error) {
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
 		plan, err := r.repairs.planRewind(ctx, ref, j.Change.Undone, withGuard(j.Change).Guard)
@@ -185,12 +184,12 @@ func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRew
 }
 
 // refusedRewind returns [jobs.ErrSkipped] instead of a refusal if the instance needs no rewind of its own any more.
-func (r *JobRunner) refusedRewind(ctx context.Context, c history.Change, ref leader.InstanceRef, refusal error) error {
-	in, err := r.repairs.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+func (r *JobRunner) refusedRewind(ctx context.Context, c history.Change, ref api.InstanceRef, refusal error) error {
+	in, err := r.repairs.runs.Status(ctx, api.StatusRequest{Instance: ref})
 	if err != nil {
 		return err
 	}
-	if !preview.Fits(c, leader.Forecast{Instance: in}) {
+	if !preview.Fits(c, api.Forecast{Instance: in}) {
 		return jobs.ErrSkipped
 	}
 	follows, err := r.repairs.trees.ParentWentFirst(ctx, in)
@@ -201,10 +200,10 @@ func (r *JobRunner) refusedRewind(ctx context.Context, c history.Change, ref lea
 }
 
 // applyChange does to one instance what a job does to many, except for a purge.
-func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of leader.InstanceRef, who leader.RequestIdentity) (err error) {
+func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of api.InstanceRef, who api.RequestIdentity) (err error) {
 	switch c.Action {
 	case history.Cancel:
-		return rp.runs.Cancel(ctx, leader.CancelRequest{Instance: of, Reason: c.Reason, Identity: who})
+		return rp.runs.Cancel(ctx, api.CancelRequest{Instance: of, Reason: c.Reason, Identity: who})
 	case history.Terminate:
 		var reason history.Payload
 		if c.Reason != "" {
@@ -212,13 +211,13 @@ func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of leader.
 				return fmt.Errorf("encode the reason: %w", err)
 			}
 		}
-		return rp.runs.Terminate(ctx, leader.TerminateRequest{Instance: of, Reason: reason, Recurse: c.Recursive, Identity: who})
+		return rp.runs.Terminate(ctx, api.TerminateRequest{Instance: of, Reason: reason, Recurse: c.Recursive, Identity: who})
 	case history.Suspend:
-		return rp.runs.Suspend(ctx, leader.SuspendRequest{Instance: of, Reason: c.Reason, Recurse: c.Recursive, Identity: who})
+		return rp.runs.Suspend(ctx, api.SuspendRequest{Instance: of, Reason: c.Reason, Recurse: c.Recursive, Identity: who})
 	case history.Resume:
-		return rp.runs.Resume(ctx, leader.ResumeRequest{Instance: of, Reason: c.Reason, Identity: who})
+		return rp.runs.Resume(ctx, api.ResumeRequest{Instance: of, Reason: c.Reason, Identity: who})
 	case history.Rewind:
-		return rp.Rewind(ctx, leader.RewindRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, Reason: c.Reason, Identity: who})
+		return rp.Rewind(ctx, api.RewindRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, Reason: c.Reason, Identity: who})
 	case history.Restart:
 		execution := history.ExecutionID(who.ID) // the same if the request is repeated
 		as := of.ID
@@ -228,17 +227,17 @@ func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of leader.
 		_, err = rp.Restart(ctx, RestartRequest{Instance: of, As: as, Execution: execution, Identity: who})
 		return err
 	case history.LetFail:
-		return rp.LetFail(ctx, leader.LetFailRequest{Instance: of, Identity: who})
+		return rp.LetFail(ctx, api.LetFailRequest{Instance: of, Identity: who})
 	case history.RetryNow, history.Resolve:
 		return rp.repairActivities(ctx, c, of, who)
 	case history.Raise:
-		return rp.runs.Raise(ctx, leader.RaiseRequest{Instance: of, Name: c.Event, Data: history.Payload(c.Data), Identity: who})
+		return rp.runs.Raise(ctx, api.RaiseRequest{Instance: of, Name: c.Event, Data: history.Payload(c.Data), Identity: who})
 	}
-	return fmt.Errorf("%w: %w", leader.ErrInvalid, c.Validate()) // a job of a newer release
+	return fmt.Errorf("%w: %w", api.ErrInvalid, c.Validate()) // a job of a newer release
 }
 
 // Apply makes a job's change to one instance. It returns how many other instances a purge has deleted with it.
-func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error) {
+func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance api.InstanceRef, identity api.RequestIdentity) (below int64, err error) {
 	identity.ByActivity = true
 	timeout := changeTimeout
 	if c.Recursive { // another attempt would walk and search the tree from its beginning
@@ -247,7 +246,7 @@ func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance leader
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if c.Action == history.Purge {
-		purged, err := r.repairs.runs.Purge(ctx, leader.PurgeRequest{Instance: instance, Identity: identity}, c.Recursive)
+		purged, err := r.repairs.runs.Purge(ctx, api.PurgeRequest{Instance: instance, Identity: identity}, c.Recursive)
 		if err != nil {
 			return purged, jobError(ctx, err)
 		}
@@ -261,7 +260,7 @@ func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance leader
 		case <-ctx.Done():
 		}
 	}
-	if errors.Is(err, leader.ErrNotRewindable) {
+	if errors.Is(err, api.ErrNotRewindable) {
 		err = r.refusedRewind(ctx, c, instance, err)
 	}
 	return 0, jobError(ctx, err)
@@ -271,11 +270,11 @@ func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance leader
 func jobError(ctx context.Context, err error) error {
 	switch {
 	case errors.As(err, new(*scheduleError)): // the instance still needs the change, so it is not just skipped
-	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale),
-		errors.Is(err, leader.ErrSuspendedAbove):
+	case errors.Is(err, api.ErrNotFound), errors.Is(err, api.ErrEnded), errors.Is(err, api.ErrNotEnded), errors.Is(err, api.ErrStale),
+		errors.Is(err, api.ErrSuspendedAbove):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
-	case errors.Is(err, rpc.ErrUnavailable), errors.Is(err, leader.ErrNotLeading), errors.Is(err, leader.ErrOverloaded),
-		errors.Is(err, leader.ErrHubLimit), errors.Is(err, leader.ErrFrozen), errors.Is(err, leader.ErrNoSpace), ctx.Err() != nil && err != nil:
+	case errors.Is(err, rpc.ErrUnavailable), errors.Is(err, api.ErrNotLeading), errors.Is(err, api.ErrOverloaded),
+		errors.Is(err, api.ErrHubLimit), errors.Is(err, api.ErrFrozen), errors.Is(err, api.ErrNoSpace), ctx.Err() != nil && err != nil:
 		return fmt.Errorf("%w: %w", jobs.ErrAgain, err)
 	}
 	return err

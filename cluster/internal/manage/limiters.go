@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Limiters returns the limiters of a task hub, sorted by name. Errors: [rpc.ErrUnavailable].
@@ -20,7 +20,7 @@ func (fl *Flow) Limiters(ctx context.Context, hub history.TaskHub) ([]history.Li
 	}
 	owned := make([][]history.LimiterState, len(parts))
 	err = route.InParallel(len(parts), func(i int) (err error) {
-		if owned[i], err = route.Limiters.Read(ctx, fl.router, leader.LimitersRequest{Partition: parts[i].ID, Hub: hub}); err != nil {
+		if owned[i], err = route.Limiters.Read(ctx, fl.router, api.LimitersRequest{Partition: parts[i].ID, Hub: hub}); err != nil {
 			return fmt.Errorf("list the limiters of partition %d: %w", parts[i].ID, err)
 		}
 		return nil
@@ -33,21 +33,21 @@ func (fl *Flow) Limiters(ctx context.Context, hub history.TaskHub) ([]history.Li
 	return all, nil
 }
 
-// Limiter returns a limiter with a page of its keys, or with one key. Errors: [leader.ErrNotFound], [leader.ErrInvalid],
+// Limiter returns a limiter with a page of its keys, or with one key. Errors: [api.ErrNotFound], [api.ErrInvalid],
 // [rpc.ErrUnavailable].
 func (fl *Flow) Limiter(ctx context.Context, hub history.TaskHub, q history.LimiterQuery) (history.LimiterDetail, error) {
-	return route.Limiter.Invoke(ctx, fl.router, leader.LimiterRequest{Hub: hub, Query: q})
+	return route.Limiter.Invoke(ctx, fl.router, api.LimiterRequest{Hub: hub, Query: q})
 }
 
 // ChangeLimiter changes a limiter or one of its keys. When that is committed, it returns the limiter as it is then; of
 // a deleted one, only the name. Errors: as for [Flow.Limiter].
-func (fl *Flow) ChangeLimiter(ctx context.Context, hub history.TaskHub, c history.LimiterChange, who leader.RequestIdentity) (history.LimiterState, error) {
-	if _, err := route.ChangeLimiter.Invoke(ctx, fl.router, leader.ChangeLimiterRequest{Hub: hub, Change: c, Identity: who}); err != nil {
+func (fl *Flow) ChangeLimiter(ctx context.Context, hub history.TaskHub, c history.LimiterChange, who api.RequestIdentity) (history.LimiterState, error) {
+	if _, err := route.ChangeLimiter.Invoke(ctx, fl.router, api.ChangeLimiterRequest{Hub: hub, Change: c, Identity: who}); err != nil {
 		return history.LimiterState{}, err
 	}
 	if !c.Delete {
 		d, err := fl.Limiter(ctx, hub, history.LimiterQuery{Limiter: c.Limiter, Max: 1})
-		if !errors.Is(err, leader.ErrNotFound) { // else somebody has deleted it since
+		if !errors.Is(err, api.ErrNotFound) { // else somebody has deleted it since
 			return d.LimiterState, err
 		}
 	}

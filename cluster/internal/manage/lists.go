@@ -38,7 +38,7 @@ type InstancesQuery struct {
 
 // InstancesList is a page of the answer, newest first.
 type InstancesList struct {
-	Instances []*leader.Instance
+	Instances []*api.Instance
 	// Cursor asks for the next page; empty on the last page. A page may be short, or even empty, and
 	// have a cursor.
 	Cursor string
@@ -49,24 +49,24 @@ type InstancesList struct {
 
 // Instances lists orchestrations. Every partition answers with everything that was acknowledged before
 // the call. An orchestration that exists from the first page to the last appears exactly once, if it
-// fits the filter all the time. Errors: [leader.ErrInvalid], ErrUnavailable.
+// fits the filter all the time. Errors: [api.ErrInvalid], ErrUnavailable.
 func (rs *Runs) Instances(ctx context.Context, q InstancesQuery) (list InstancesList, err error) {
 	if err := prepareFilter(&q.Filter); err != nil {
 		return list, err
 	}
 	size := 0
-	list.Instances, list.Cursor, list.Incomplete, err = listing[*leader.Instance]{
+	list.Instances, list.Cursor, list.Incomplete, err = listing[*api.Instance]{
 		hash: filterHash(q.Hub, q.Filter),
 		compare: func(a, b listPosition) int {
 			return history.ListPosition{Created: a.at, ID: a.id}.Compare(history.ListPosition{Created: b.at, ID: b.id})
 		},
-		place: func(in *leader.Instance) listPosition { return listPosition{in.Created, in.Ref.ID} },
-		full: func(in *leader.Instance) bool {
+		place: func(in *api.Instance) listPosition { return listPosition{in.Created, in.Ref.ID} },
+		full: func(in *api.Instance) bool {
 			size += in.Bytes() + listItemBytes
 			return size > listBytes
 		},
-		read: func(part uint32, after listPosition, limit int) ([]*leader.Instance, listPosition, bool, error) {
-			page, err := route.Instances.Read(ctx, rs.router, leader.InstancesRequest{
+		read: func(part uint32, after listPosition, limit int) ([]*api.Instance, listPosition, bool, error) {
+			page, err := route.Instances.Read(ctx, rs.router, api.InstancesRequest{
 				Partition: part, Hub: q.Hub, Filter: q.Filter, After: history.ListPosition{Created: after.at, ID: after.id}, Limit: limit, Payloads: q.Payloads, Below: q.below,
 			})
 			return page.Instances, listPosition{page.Next.Created, page.Next.ID}, page.Incomplete, err
@@ -98,9 +98,9 @@ func (rs *Runs) CountInstances(ctx context.Context, q CountQuery) (api.InstanceC
 	if err != nil {
 		return counts, err
 	}
-	answers := make([]leader.CountAnswer, len(parts))
+	answers := make([]api.CountAnswer, len(parts))
 	err = route.InParallel(len(parts), func(i int) (err error) {
-		answers[i], err = rs.countPartition(ctx, leader.CountRequest{Partition: parts[i].ID, Hub: q.Hub, Filter: q.Filter, By: q.By})
+		answers[i], err = rs.countPartition(ctx, api.CountRequest{Partition: parts[i].ID, Hub: q.Hub, Filter: q.Filter, By: q.By})
 		return err
 	})
 	if err != nil {
@@ -116,7 +116,7 @@ func (rs *Runs) CountInstances(ctx context.Context, q CountQuery) (api.InstanceC
 }
 
 // countPartition adds up the parts of a partition's count.
-func (rs *Runs) countPartition(ctx context.Context, req leader.CountRequest) (sum leader.CountAnswer, err error) {
+func (rs *Runs) countPartition(ctx context.Context, req api.CountRequest) (sum api.CountAnswer, err error) {
 	sum.Groups = make(map[string]int64)
 	for {
 		a, err := route.Count.Read(ctx, rs.router, req)
@@ -145,7 +145,7 @@ type EndedQuery struct {
 
 // EndedList is a page of the answer, in the order in which the orchestrations ended.
 type EndedList struct {
-	Instances  []leader.EndedInstance
+	Instances  []api.EndedInstance
 	Cursor     string // as in [InstancesList], like the next field
 	Incomplete bool
 }
@@ -153,14 +153,14 @@ type EndedList struct {
 // EndedInstances lists orchestrations by the time when they ended, the first one first. Errors: as for
 // [Runs.Instances].
 func (rs *Runs) EndedInstances(ctx context.Context, q EndedQuery) (list EndedList, err error) {
-	list.Instances, list.Cursor, list.Incomplete, err = listing[leader.EndedInstance]{
+	list.Instances, list.Cursor, list.Incomplete, err = listing[api.EndedInstance]{
 		hash:    xxhash.Sum64String("ended in " + string(q.Hub)),
 		compare: func(a, b listPosition) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.id, b.id)) },
-		place:   func(e leader.EndedInstance) listPosition { return listPosition{e.Completed, e.ID} },
-		full:    func(leader.EndedInstance) bool { return false },
-		read: func(part uint32, after listPosition, limit int) ([]leader.EndedInstance, listPosition, bool, error) {
-			page, err := route.Ended.Read(ctx, rs.router, leader.EndedRequest{
-				Partition: part, Hub: q.Hub, Status: q.Status, Completed: q.Completed, After: leader.EndedInstance{ID: after.id, Completed: after.at}, Limit: limit,
+		place:   func(e api.EndedInstance) listPosition { return listPosition{e.Completed, e.ID} },
+		full:    func(api.EndedInstance) bool { return false },
+		read: func(part uint32, after listPosition, limit int) ([]api.EndedInstance, listPosition, bool, error) {
+			page, err := route.Ended.Read(ctx, rs.router, api.EndedRequest{
+				Partition: part, Hub: q.Hub, Status: q.Status, Completed: q.Completed, After: api.EndedInstance{ID: after.id, Completed: after.at}, Limit: limit,
 			})
 			return page.Instances, listPosition{page.Next.Completed, page.Next.ID}, page.Incomplete, err
 		},
@@ -229,9 +229,9 @@ func (l listing[T]) parseCursor(text string) (p listPosition, err error) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	switch {
 	case err != nil || len(b) <= 16:
-		return p, fmt.Errorf("%w: the cursor %q is not one of a list", leader.ErrInvalid, text)
+		return p, fmt.Errorf("%w: the cursor %q is not one of a list", api.ErrInvalid, text)
 	case binary.BigEndian.Uint64(b) != l.hash:
-		return p, fmt.Errorf("%w: the cursor belongs to a list with another filter; use the same filter for all pages", leader.ErrInvalid)
+		return p, fmt.Errorf("%w: the cursor belongs to a list with another filter; use the same filter for all pages", api.ErrInvalid)
 	}
 	return listPosition{time.Unix(0, int64(binary.BigEndian.Uint64(b[8:]))).UTC(), history.InstanceID(b[16:])}, nil
 }
@@ -270,7 +270,7 @@ func prepareFilter(f *history.Filter) error {
 	}
 	name := history.ReleaseName(f.Release)
 	if name == "" {
-		return fmt.Errorf("%w: the filter has the release %.40q, which is no name", leader.ErrInvalid, f.Release)
+		return fmt.Errorf("%w: the filter has the release %.40q, which is no name", api.ErrInvalid, f.Release)
 	}
 	f.Release = name
 	return nil
@@ -294,7 +294,7 @@ func (rs *Runs) listForTrees(ctx context.Context, hub history.TaskHub, filter hi
 }
 
 // listBelow is [family.Trees].ListBelow.
-func (rs *Runs) listBelow(ctx context.Context, of leader.InstanceRef, created history.Period, cursor string) (family.Page, error) {
+func (rs *Runs) listBelow(ctx context.Context, of api.InstanceRef, created history.Period, cursor string) (family.Page, error) {
 	if rs.layouts.FormatLevel() < history.UnhandledLevel { // no run knows its ancestors, and older leaders would list all runs
 		return family.Page{}, nil
 	}

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/schedules"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/cron"
 	"github.com/reprise-run/reprise/internal/layout"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -69,9 +69,9 @@ func (hs *Hubs) wakeMisreadIn(ctx context.Context, hub history.TaskHub) error {
 			if !cron.Misread(v.Spec.Cron) {
 				continue
 			}
-			err := hs.runs.Signal(ctx, leader.SignalRequest{
-				Entity: leader.InstanceRef{Hub: hub, ID: schedule.EntityID(v.Spec.Name)}, Operation: schedules.WakeOperation, Input: history.Payload("{}"),
-				Identity: leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()},
+			err := hs.runs.Signal(ctx, api.SignalRequest{
+				Entity: api.InstanceRef{Hub: hub, ID: schedule.EntityID(v.Spec.Name)}, Operation: schedules.WakeOperation, Input: history.Payload("{}"),
+				Identity: api.RequestIdentity{ID: rand.Text(), Sent: time.Now()},
 			})
 			if err != nil {
 				return fmt.Errorf("wake schedule %q: %w", v.Spec.Name, err)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/calls"
 	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/local"
@@ -16,7 +17,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -122,9 +122,9 @@ func (dg *Diagnosis) addHolder(ctx context.Context, hub history.TaskHub, t *hist
 	if t.Kind != history.TroubleLock {
 		return nil
 	}
-	e, err := dg.runs.Entity(ctx, leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: hub, ID: history.InstanceID(t.Name)}})
+	e, err := dg.runs.Entity(ctx, api.EntityStatusRequest{Entity: api.InstanceRef{Hub: hub, ID: history.InstanceID(t.Name)}})
 	switch {
-	case err != nil && !errors.Is(err, leader.ErrNotFound):
+	case err != nil && !errors.Is(err, api.ErrNotFound):
 		return fmt.Errorf("read entity %s: %w", t.Name, err)
 	case e.LockedBy != "":
 		t.Detail = fmt.Sprintf("%s is locked by %s.", t.Name, e.LockedBy)
@@ -196,14 +196,14 @@ func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUs
 }
 
 // sampleAll asks all partitions at once. They share the number of records.
-func sampleAll[A any](ctx context.Context, dg *Diagnosis, r *route.Reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
+func sampleAll[A any](ctx context.Context, dg *Diagnosis, r *route.Reading[api.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
 	parts, err := dg.runs.partitions()
 	if err != nil {
 		return nil, err
 	}
 	answers := make([]A, len(parts))
 	return answers, route.InParallel(len(parts), func(i int) (err error) {
-		req := leader.SampleRequest{Partition: parts[i].ID, Hub: hub, Records: max(records/len(parts), minSampleRecords)}
+		req := api.SampleRequest{Partition: parts[i].ID, Hub: hub, Records: max(records/len(parts), minSampleRecords)}
 		if answers[i], err = r.Read(ctx, dg.router, req); err != nil {
 			return fmt.Errorf("look at partition %d: %w", req.Partition, err)
 		}

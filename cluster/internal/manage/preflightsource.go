@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/replay"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -71,14 +70,14 @@ func (s preflightSource) List(ctx context.Context, f history.Filter) iter.Seq2[r
 // History ends early if the execution that replays it outgrows the node's memory.
 func (s preflightSource) History(ctx context.Context, in replay.Instance) iter.Seq2[history.Event, error] {
 	return func(yield func(history.Event, error) bool) {
-		req := leader.HistoryRequest{Instance: leader.InstanceRef{Hub: in.Hub, ID: in.Instance}, Execution: in.Execution}
+		req := api.HistoryRequest{Instance: api.InstanceRef{Hub: in.Hub, ID: in.Instance}, Execution: in.Execution}
 		var read historyMemory
 		defer read.release()
 		growth := memory.Replay{Heap: s.diagnosis.memory.Heap}
 		defer growth.Discard()
 		for more := true; more; more = req.FromEpisode != 0 {
 			page, err := s.diagnosis.runs.History(ctx, req)
-			if errors.Is(err, leader.ErrNotFound) {
+			if errors.Is(err, api.ErrNotFound) {
 				err = replay.ErrGone
 			}
 			if err == nil && page.NextEpisode != 0 {
@@ -173,6 +172,6 @@ func (s preflightSource) States(ctx context.Context, name string) iter.Seq2[repl
 
 // Causes returns what an entity waits for.
 func (s preflightSource) Causes(ctx context.Context, of replay.State) ([]history.Cause, error) {
-	e, err := s.diagnosis.runs.Entity(ctx, leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: of.Hub, ID: of.Entity}})
+	e, err := s.diagnosis.runs.Entity(ctx, api.EntityStatusRequest{Entity: api.InstanceRef{Hub: of.Hub, ID: of.Entity}})
 	return e.Causes, err
 }

@@ -11,14 +11,13 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Preview says what a change would do to an orchestration, or a purge or a let-fail to an entity. It changes
-// nothing. An event needs no name yet. Errors: [leader.ErrNotFound], [leader.ErrInvalid].
-func (rp *Repairs) Preview(ctx context.Context, ref leader.InstanceRef, c history.Change) (history.Preview, error) {
+// nothing. An event needs no name yet. Errors: [api.ErrNotFound], [api.ErrInvalid].
+func (rp *Repairs) Preview(ctx context.Context, ref api.InstanceRef, c history.Change) (history.Preview, error) {
 	if err := validatePreview(c); err != nil {
-		return history.Preview{}, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return history.Preview{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	c = withGuard(c)
 	if ref.ID.IsEntity() && c.Action == history.Purge {
@@ -27,7 +26,7 @@ func (rp *Repairs) Preview(ctx context.Context, ref leader.InstanceRef, c histor
 	if ref.ID.IsEntity() && c.Action == history.LetFail {
 		return rp.previewEntityLetFail(ctx, ref)
 	}
-	return rp.preview(ctx, c, leader.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs, Undone: c.Undone, Guard: c.Guard})
+	return rp.preview(ctx, c, api.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs, Undone: c.Undone, Guard: c.Guard})
 }
 
 // previewChange is [Repairs.Preview] for a restart that may have a chosen ID.
@@ -71,24 +70,24 @@ func (rp *Repairs) previewResolve(ctx context.Context, req api.ResolveRequest) (
 	return p, nil
 }
 
-// PreviewRetry says what [Repairs.RetryNow] would do. Error: [leader.ErrNotFound].
-func (rp *Repairs) PreviewRetry(ctx context.Context, ref leader.InstanceRef, task int32) (history.Preview, error) {
+// PreviewRetry says what [Repairs.RetryNow] would do. Error: [api.ErrNotFound].
+func (rp *Repairs) PreviewRetry(ctx context.Context, ref api.InstanceRef, task int32) (history.Preview, error) {
 	if task == history.NoID {
 		return rp.code.Warden.PreviewRetry(ctx, ref)
 	}
-	return rp.preview(ctx, history.Change{Action: history.RetryNow}, leader.ForecastRequest{Instance: ref, Action: history.RetryNow, Task: task})
+	return rp.preview(ctx, history.Change{Action: history.RetryNow}, api.ForecastRequest{Instance: ref, Action: history.RetryNow, Task: task})
 }
 
 // Refusals says why actions of jobs are not possible for an orchestration. It reads only the status, so
-// [Repairs.Preview] may refuse more. Error: [leader.ErrNotFound].
-func (rp *Repairs) Refusals(ctx context.Context, ref leader.InstanceRef) (map[history.Action]string, error) {
-	in, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+// [Repairs.Preview] may refuse more. Error: [api.ErrNotFound].
+func (rp *Repairs) Refusals(ctx context.Context, ref api.InstanceRef) (map[history.Action]string, error) {
+	in, err := rp.runs.Status(ctx, api.StatusRequest{Instance: ref})
 	if err != nil {
 		return nil, err
 	}
 	all := make(map[history.Action]string)
 	for _, action := range history.JobActions() {
-		if text := preview.Refusal(history.Change{Action: action}, leader.Forecast{Instance: in}); text != "" {
+		if text := preview.Refusal(history.Change{Action: action}, api.Forecast{Instance: in}); text != "" {
 			all[action] = text
 		}
 	}
@@ -113,18 +112,18 @@ func validatePreview(c history.Change) error {
 }
 
 // preview says what a change would do to an orchestration. It starts from the forecast of the leader.
-func (rp *Repairs) preview(ctx context.Context, c history.Change, req leader.ForecastRequest) (history.Preview, error) {
+func (rp *Repairs) preview(ctx context.Context, c history.Change, req api.ForecastRequest) (history.Preview, error) {
 	if err := rp.checkRewindOptions(ctx, c.Undone, c.Guard); err != nil {
 		return history.Preview{}, err
 	}
 	c = rp.runs.limitToFormatLevel(c)
 	f, err := rp.forecast(ctx, req)
-	gone := c.Action == history.Purge && errors.Is(err, leader.ErrNotFound)
+	gone := c.Action == history.Purge && errors.Is(err, api.ErrNotFound)
 	if err != nil && !gone {
 		return history.Preview{}, err
 	}
 	if rp.layouts.Freeze().Stage != freeze.Thawed {
-		return history.Preview{Refusal: preview.Sentences(leader.ErrFrozen.Error())}, nil
+		return history.Preview{Refusal: preview.Sentences(api.ErrFrozen.Error())}, nil
 	}
 	if gone {
 		return rp.trees.PreviewPurgeOfGone(ctx, req.Instance, c.Recursive, rp.layouts.Hub(req.Instance.Hub).Archive != "")
@@ -160,13 +159,13 @@ func (rp *Repairs) preview(ctx context.Context, c history.Change, req leader.For
 }
 
 // forecast asks the leader of an instance for the facts from which a preview is made.
-func (rp *Repairs) forecast(ctx context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
+func (rp *Repairs) forecast(ctx context.Context, req api.ForecastRequest) (api.Forecast, error) {
 	return route.Forecast.Invoke(ctx, rp.router, req)
 }
 
 // previewEntityLetFail says what [Repairs.LetFail] would do to an entity.
-func (rp *Repairs) previewEntityLetFail(ctx context.Context, ref leader.InstanceRef) (history.Preview, error) {
-	e, err := rp.runs.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+func (rp *Repairs) previewEntityLetFail(ctx context.Context, ref api.InstanceRef) (history.Preview, error) {
+	e, err := rp.runs.Entity(ctx, api.EntityStatusRequest{Entity: ref})
 	if err != nil {
 		return history.Preview{}, err
 	}
@@ -180,11 +179,11 @@ func (rp *Repairs) previewEntityLetFail(ctx context.Context, ref leader.Instance
 }
 
 // previewEntityPurge says what [Runs.Purge] would do to an entity.
-func (rp *Repairs) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (p history.Preview, err error) {
+func (rp *Repairs) previewEntityPurge(ctx context.Context, ref api.InstanceRef) (p history.Preview, err error) {
 	e, err := rp.runs.DescribeEntity(ctx, ref)
-	var status leader.Entity
+	var status api.Entity
 	if err == nil && e.Parked != "" {
-		status, err = rp.runs.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+		status, err = rp.runs.Entity(ctx, api.EntityStatusRequest{Entity: ref})
 	}
 	switch {
 	case err != nil:
@@ -197,7 +196,7 @@ func (rp *Repairs) previewEntityPurge(ctx context.Context, ref leader.InstanceRe
 	case e.QueueLength+e.ScheduledCount > 0:
 		p.Refusal = "Operations wait for it. An entity that is in use cannot be purged."
 	case !e.Exists && len(e.Failed) == 0:
-		return p, leader.ErrNotFound
+		return p, api.ErrNotFound
 	}
 	if p.Refusal == "" {
 		p.Consequences = []string{"Its state is deleted for good. Its next operation creates it again."}

@@ -5,26 +5,26 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // CountRefusal counts an error for the metrics and the overview, if it is a refusal under load. It is for the
 // servers of this module, which refuse some calls before the node sees them.
 func (rs *Runs) CountRefusal(hub history.TaskHub, err error) {
-	if errors.Is(err, leader.ErrOverloaded) {
+	if errors.Is(err, api.ErrOverloaded) {
 		rs.router.Refusals.Note(hub, err)
 	}
 }
 
 // retryAfter returns when to repeat a request that a limit or an overload has refused for now.
 func retryAfter(err error) (after time.Duration, refused bool) {
-	if limit, ok := errors.AsType[*leader.LimitError](err); ok {
+	if limit, ok := errors.AsType[*api.LimitError](err); ok {
 		return limit.RetryAfter, true
 	}
-	if overload, ok := errors.AsType[*leader.OverloadError](err); ok {
+	if overload, ok := errors.AsType[*api.OverloadError](err); ok {
 		return overload.RetryAfter, true
 	}
 	return 0, false

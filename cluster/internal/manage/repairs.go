@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/admission"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/family"
@@ -13,7 +14,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Repairs does what operators do after trouble: rewind, fork, restart, retry and resolve. It previews each change,
@@ -31,11 +31,11 @@ type Repairs struct {
 }
 
 // repairActivities retries or resolves the activities of an instance that wait for their next attempt. The error is
-// [leader.ErrStale] if it has none.
-func (rp *Repairs) repairActivities(ctx context.Context, c history.Change, of leader.InstanceRef, who leader.RequestIdentity) error {
+// [api.ErrStale] if it has none.
+func (rp *Repairs) repairActivities(ctx context.Context, c history.Change, of api.InstanceRef, who api.RequestIdentity) error {
 	changed, seen := false, make(map[int32]bool)
 	for more := true; more; {
-		f, err := rp.forecast(ctx, leader.ForecastRequest{Instance: of, Action: history.Resolve, Activity: c.Activity})
+		f, err := rp.forecast(ctx, api.ForecastRequest{Instance: of, Action: history.Resolve, Activity: c.Activity})
 		if err != nil {
 			return err
 		}
@@ -47,25 +47,25 @@ func (rp *Repairs) repairActivities(ctx context.Context, c history.Change, of le
 			seen[task], more = true, f.MoreFailing
 			one := who
 			one.ID = fmt.Sprintf("%s#%d", who.ID, task)
-			err := rp.repairActivity(ctx, c, leader.PendingActivity{Instance: of, TaskID: task}, one)
-			if err != nil && !errors.Is(err, leader.ErrStale) {
+			err := rp.repairActivity(ctx, c, api.PendingActivity{Instance: of, TaskID: task}, one)
+			if err != nil && !errors.Is(err, api.ErrStale) {
 				return err
 			}
 			changed = changed || err == nil
 		}
 	}
 	if !changed {
-		return leader.ErrStale
+		return api.ErrStale
 	}
 	return nil
 }
 
 // repairActivity retries or resolves one activity, as a job's change says.
-func (rp *Repairs) repairActivity(ctx context.Context, c history.Change, a leader.PendingActivity, who leader.RequestIdentity) error {
+func (rp *Repairs) repairActivity(ctx context.Context, c history.Change, a api.PendingActivity, who api.RequestIdentity) error {
 	if c.Action == history.RetryNow {
-		return rp.RetryNow(ctx, leader.RetryNowRequest{Activity: a, Identity: who})
+		return rp.RetryNow(ctx, api.RetryNowRequest{Activity: a, Identity: who})
 	}
-	req := leader.ResolveRequest{Activity: a, Result: history.Payload(c.Data), Identity: who}
+	req := api.ResolveRequest{Activity: a, Result: history.Payload(c.Data), Identity: who}
 	if c.Data == nil {
 		req.Failure = &history.Failure{Type: "error", Message: c.Reason}
 	}
@@ -73,19 +73,19 @@ func (rp *Repairs) repairActivity(ctx context.Context, c history.Change, a leade
 }
 
 // LetFail lets an instance fail that is parked instead. Errors: those of [leader.Leader.LetFail].
-func (rp *Repairs) LetFail(ctx context.Context, req leader.LetFailRequest) error {
+func (rp *Repairs) LetFail(ctx context.Context, req api.LetFailRequest) error {
 	_, err := route.LetFail.Invoke(ctx, rp.router, req)
 	return err
 }
 
 // RestartRequest starts an instance again, with its old input.
 type RestartRequest struct {
-	Instance leader.InstanceRef
-	Run      leader.Run
+	Instance api.InstanceRef
+	Run      api.Run
 	// As is the ID of the new instance. If it is that of the old one, the new one replaces it.
 	As        history.InstanceID
 	Execution history.ExecutionID
-	Identity  leader.RequestIdentity
+	Identity  api.RequestIdentity
 }
 
 // Restart starts an instance again; see [leader.Leader.Origin]. An instance that has not ended can be
@@ -93,36 +93,36 @@ type RestartRequest struct {
 //
 // The request takes effect once: the partition of the new instance remembers the start. If a copy of
 // the request comes after that, it reads what the first copy started, but starts nothing.
-func (rp *Repairs) Restart(ctx context.Context, req RestartRequest) (leader.StartAnswer, error) {
+func (rp *Repairs) Restart(ctx context.Context, req RestartRequest) (api.StartAnswer, error) {
 	inPlace := req.As == req.Instance.ID
-	origin := leader.OriginRequest{Instance: req.Instance, Run: req.Run}
+	origin := api.OriginRequest{Instance: req.Instance, Run: req.Run}
 	if inPlace {
 		origin.Run = "" // an earlier copy may have replaced that run; the start checks it
 	}
 	start, err := route.Origin.Invoke(ctx, rp.router, origin)
 	if err != nil {
-		return leader.StartAnswer{}, err
+		return api.StartAnswer{}, err
 	}
 	start.Instance.ID, start.Execution, start.Identity = req.As, req.Execution, req.Identity
-	start.Replaces, start.Reuse = cmp.Or(req.Run, start.Replaces), leader.DefaultReuse()
+	start.Replaces, start.Reuse = cmp.Or(req.Run, start.Replaces), api.DefaultReuse()
 	if !inPlace {
-		start.Replaces, start.Reuse = "", leader.ReusePolicy{}
+		start.Replaces, start.Reuse = "", api.ReusePolicy{}
 	}
 	again, err := rp.askScheduleToReopen(ctx, req.Instance, req.As, false)
 	if err != nil {
-		return leader.StartAnswer{}, err
+		return api.StartAnswer{}, err
 	}
-	var a leader.StartAnswer
+	var a api.StartAnswer
 	err = again.Do(ctx, req.Identity, func() (err error) {
 		if start.Scheduled = again.Scheduled; again.Refusal != "" {
-			start.Replaces = leader.Run(req.Execution) // so only the repetition of a start succeeds
+			start.Replaces = api.Run(req.Execution) // so only the repetition of a start succeeds
 		}
 		a, err = rp.runs.StartInstance(ctx, start)
 		switch {
-		case again.Refusal != "" && (errors.Is(err, leader.ErrReplaced) || errors.Is(err, leader.ErrNotFound)):
-			err = &scheduleError{again.Refusal, leader.ErrNotEnded}
-		case inPlace && errors.Is(err, leader.ErrExists):
-			err = fmt.Errorf("%w; restart it under a new ID, or terminate it first", leader.ErrNotEnded)
+		case again.Refusal != "" && (errors.Is(err, api.ErrReplaced) || errors.Is(err, api.ErrNotFound)):
+			err = &scheduleError{again.Refusal, api.ErrNotEnded}
+		case inPlace && errors.Is(err, api.ErrExists):
+			err = fmt.Errorf("%w; restart it under a new ID, or terminate it first", api.ErrNotEnded)
 		}
 		return err
 	})
@@ -131,7 +131,7 @@ func (rp *Repairs) Restart(ctx context.Context, req RestartRequest) (leader.Star
 
 // RetryNow lets the next attempt of an activity begin now. It returns when that is committed.
 // Errors: those of [leader.Leader.RetryNow].
-func (rp *Repairs) RetryNow(ctx context.Context, req leader.RetryNowRequest) error {
+func (rp *Repairs) RetryNow(ctx context.Context, req api.RetryNowRequest) error {
 	if req.Activity.TaskID == history.NoID {
 		return rp.code.Warden.Retry(ctx, req.Activity.Instance, req.Activity.Run)
 	}
@@ -141,7 +141,7 @@ func (rp *Repairs) RetryNow(ctx context.Context, req leader.RetryNowRequest) err
 
 // Resolve ends a pending activity by hand. It returns when that is committed. Errors:
 // those of [leader.Leader.Resolve].
-func (rp *Repairs) Resolve(ctx context.Context, req leader.ResolveRequest) error {
+func (rp *Repairs) Resolve(ctx context.Context, req api.ResolveRequest) error {
 	_, err := route.Resolve.Invoke(ctx, rp.router, req)
 	if ref := req.Activity.Instance; err == nil && ref.ID.IsEntity() {
 		rp.code.Warden.Resolved(ref)

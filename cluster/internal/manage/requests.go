@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/admission"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/family"
@@ -16,9 +17,9 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/freeze"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Runs starts, reads, lists and steers orchestrations and entities.
@@ -35,9 +36,9 @@ type Runs struct {
 }
 
 // StartInstance starts an orchestration. It returns when the start is committed.
-func (rs *Runs) StartInstance(ctx context.Context, req leader.StartRequest) (leader.StartAnswer, error) {
+func (rs *Runs) StartInstance(ctx context.Context, req api.StartRequest) (api.StartAnswer, error) {
 	if err := rs.admitStart(ctx, &req); err != nil {
-		return leader.StartAnswer{}, err
+		return api.StartAnswer{}, err
 	}
 	req.Refusal = rs.admission.Check(ctx, req.Instance.Hub)
 	return route.Start.Invoke(ctx, rs.router, req)
@@ -45,16 +46,16 @@ func (rs *Runs) StartInstance(ctx context.Context, req leader.StartRequest) (lea
 
 // Execute starts an orchestration and waits for its end, both at the leader. If it fails, the
 // start may be committed.
-func (rs *Runs) Execute(ctx context.Context, req leader.StartRequest) (leader.Instance, error) {
+func (rs *Runs) Execute(ctx context.Context, req api.StartRequest) (api.Instance, error) {
 	if err := rs.admitStart(ctx, &req); err != nil {
-		return leader.Instance{}, err
+		return api.Instance{}, err
 	}
 	req.Refusal = rs.admission.Check(ctx, req.Instance.Hub)
 	return route.Execute.Invoke(ctx, rs.router, req)
 }
 
 // admitStart returns when a start may go to its leader.
-func (rs *Runs) admitStart(ctx context.Context, req *leader.StartRequest) error {
+func (rs *Runs) admitStart(ctx context.Context, req *api.StartRequest) error {
 	if err := rs.router.AwaitLayout(ctx); err != nil {
 		return err
 	}
@@ -62,34 +63,34 @@ func (rs *Runs) admitStart(ctx context.Context, req *leader.StartRequest) error 
 }
 
 // Status reads an instance. It is linearizable.
-func (rs *Runs) Status(ctx context.Context, req leader.StatusRequest) (leader.Instance, error) {
+func (rs *Runs) Status(ctx context.Context, req api.StatusRequest) (api.Instance, error) {
 	in, err := route.Status.Invoke(ctx, rs.router, req)
 	return rs.explainer.Instance(in, dispatch.NameHints{}), err
 }
 
 // Wait returns when the instance is as the request wants it.
-func (rs *Runs) Wait(ctx context.Context, req leader.WaitRequest) (leader.Instance, error) {
+func (rs *Runs) Wait(ctx context.Context, req api.WaitRequest) (api.Instance, error) {
 	return route.Wait.Await(ctx, rs.router, req)
 }
 
 // Watch returns when the instance differs from what the caller has seen, or has ended. The
 // caller passes what it saw last, and so never sees an older state after a newer one, even if
 // the leader changes.
-func (rs *Runs) Watch(ctx context.Context, req leader.WatchRequest) (leader.WatchAnswer, error) {
+func (rs *Runs) Watch(ctx context.Context, req api.WatchRequest) (api.WatchAnswer, error) {
 	a, err := route.Watch.Await(ctx, rs.router, req)
 	a.Instance = rs.explainer.Instance(a.Instance, dispatch.NameHints{})
 	return a, err
 }
 
 // History reads a page of an execution's history. It is linearizable.
-func (rs *Runs) History(ctx context.Context, req leader.HistoryRequest) (leader.HistoryPage, error) {
+func (rs *Runs) History(ctx context.Context, req api.HistoryRequest) (api.HistoryPage, error) {
 	return route.History.Invoke(ctx, rs.router, req)
 }
 
 // Query asks an orchestration; it changes nothing. It is linearizable.
-func (rs *Runs) Query(ctx context.Context, req leader.QueryRequest) (leader.QueryAnswer, error) {
+func (rs *Runs) Query(ctx context.Context, req api.QueryRequest) (api.QueryAnswer, error) {
 	answer, err := route.Query.Invoke(ctx, rs.router, req)
-	if errors.Is(err, leader.ErrUnbound) && !errors.Is(err, leader.ErrNoLocal) {
+	if errors.Is(err, contract.ErrUnbound) && !errors.Is(err, contract.ErrNoLocal) {
 		err = fmt.Errorf("%w; a query needs a running node or Go worker with the code", err)
 	}
 	return answer, err
@@ -97,45 +98,45 @@ func (rs *Runs) Query(ctx context.Context, req leader.QueryRequest) (leader.Quer
 
 // Update asks an orchestration to do something, and returns its reply. The request is repeated
 // until there is one, but the orchestration does it only once.
-func (rs *Runs) Update(ctx context.Context, req leader.UpdateRequest) (leader.UpdateReply, error) {
+func (rs *Runs) Update(ctx context.Context, req api.UpdateRequest) (api.UpdateReply, error) {
 	return route.Update.Await(ctx, rs.router, req)
 }
 
 // Raise raises an external event for an instance. It returns when the event is committed.
-func (rs *Runs) Raise(ctx context.Context, req leader.RaiseRequest) error {
+func (rs *Runs) Raise(ctx context.Context, req api.RaiseRequest) error {
 	_, err := route.Raise.Invoke(ctx, rs.router, req)
 	return err
 }
 
 // Cancel asks the orchestrator of an instance to end. It returns when the request is committed.
-func (rs *Runs) Cancel(ctx context.Context, req leader.CancelRequest) error {
+func (rs *Runs) Cancel(ctx context.Context, req api.CancelRequest) error {
 	_, err := route.Cancel.Invoke(ctx, rs.router, req)
 	return err
 }
 
 // CompleteActivity completes an activity from outside. It returns when that is committed.
-// Error: [leader.ErrStale] if the result is not wanted any more.
-func (rs *Runs) CompleteActivity(ctx context.Context, req leader.CompleteRequest) error {
+// Error: [api.ErrStale] if the result is not wanted any more.
+func (rs *Runs) CompleteActivity(ctx context.Context, req api.CompleteRequest) error {
 	_, err := route.Complete.Invoke(ctx, rs.router, req)
 	return err
 }
 
 // HeartbeatActivity says that an attempt still runs, outside the cluster or on a worker of the Durable Task protocol.
 // Errors: as for [Runs.CompleteActivity].
-func (rs *Runs) HeartbeatActivity(ctx context.Context, req leader.HeartbeatRequest) error {
+func (rs *Runs) HeartbeatActivity(ctx context.Context, req api.HeartbeatRequest) error {
 	defer rs.pool.KeepAlive(req.Token)()
 	_, err := route.Heartbeat.Invoke(ctx, rs.router, req)
 	return err
 }
 
 // Signal asks an entity for an operation. It returns when the request is committed.
-func (rs *Runs) Signal(ctx context.Context, req leader.SignalRequest) error {
+func (rs *Runs) Signal(ctx context.Context, req api.SignalRequest) error {
 	_, err := route.Signal.Invoke(ctx, rs.router, req)
 	return err
 }
 
 // Entity reads an entity. It is linearizable, and waits for no operation.
-func (rs *Runs) Entity(ctx context.Context, req leader.EntityStatusRequest) (leader.Entity, error) {
+func (rs *Runs) Entity(ctx context.Context, req api.EntityStatusRequest) (api.Entity, error) {
 	e, err := route.Entity.Invoke(ctx, rs.router, req)
 	e.State = scheduled.HideSeed(req.Entity.ID, e.State)
 	if len(e.Causes) > 0 {
@@ -146,17 +147,17 @@ func (rs *Runs) Entity(ctx context.Context, req leader.EntityStatusRequest) (lea
 
 // Send sends an event or an update to the open run of an instance, or to a new one. An update must have an identity.
 // Errors: those of [leader.Leader.Send].
-func (rs *Runs) Send(ctx context.Context, req leader.SendRequest) (leader.SendAnswer, error) {
+func (rs *Runs) Send(ctx context.Context, req api.SendRequest) (api.SendAnswer, error) {
 	if err := rs.admitStart(ctx, &req.Start); err != nil {
-		return leader.SendAnswer{}, err
+		return api.SendAnswer{}, err
 	}
 	send, hub := route.Send.Invoke, req.Start.Instance.Hub
 	if req.Update {
 		send = route.SendUpdate.Await
 	}
 	if rs.layouts.Hub(hub).Limits.LimitStarts() { // a message for an open run must not use up a start
-		req.Start.Refusal = &leader.LimitError{Limit: "the start is not admitted yet"}
-		if a, err := send(ctx, rs.router, req); !errors.Is(err, leader.ErrHubLimit) {
+		req.Start.Refusal = &api.LimitError{Limit: "the start is not admitted yet"}
+		if a, err := send(ctx, rs.router, req); !errors.Is(err, api.ErrHubLimit) {
 			return a, err
 		}
 	}
@@ -165,13 +166,13 @@ func (rs *Runs) Send(ctx context.Context, req leader.SendRequest) (leader.SendAn
 }
 
 // admitQueued returns when a start may go to its leader, as far as its queue is concerned. The node must have a layout.
-func (rs *Runs) admitQueued(ctx context.Context, req *leader.StartRequest) error {
+func (rs *Runs) admitQueued(ctx context.Context, req *api.StartRequest) error {
 	entry := cmp.Or(req.Queue, history.QueueOfTags(req.Tags))
 	if entry == nil {
 		return nil
 	}
 	if err := decision.CheckQueueTags(req.Tags); err != nil && req.Queue == nil { // a restart has the queue of its run
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if err := checkQueueEntry(entry); err != nil {
 		return err

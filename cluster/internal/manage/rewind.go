@@ -7,17 +7,18 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Rewind lets an instance that has failed run on from before its failure. It returns when that is
 // committed. An instance that still claims its steps gets the decisions. Errors: those of
 // [leader.Leader.Rewind].
-func (rp *Repairs) Rewind(ctx context.Context, req leader.RewindRequest) error {
+func (rp *Repairs) Rewind(ctx context.Context, req api.RewindRequest) error {
 	if err := rp.checkRewindOptions(ctx, req.Undone, req.Guard); err != nil {
 		return err
 	}
@@ -25,7 +26,7 @@ func (rp *Repairs) Rewind(ctx context.Context, req leader.RewindRequest) error {
 	plan, err := rp.planRewind(ctx, req.Instance, req.Undone, req.Guard)
 	if err == nil {
 		req.Found = plan.Found // only the leader may refuse: it may have done an earlier copy of the request
-	} else if !errors.Is(err, leader.ErrNotFound) {
+	} else if !errors.Is(err, api.ErrNotFound) {
 		return err
 	}
 	send := func() error {
@@ -36,7 +37,7 @@ func (rp *Repairs) Rewind(ctx context.Context, req leader.RewindRequest) error {
 		return err
 	}
 	err = plan.Reopening.Do(ctx, req.Identity, send)
-	if errors.Is(err, leader.ErrNotRewindable) { // jobs store the plan
+	if errors.Is(err, api.ErrNotRewindable) { // jobs store the plan
 		return preview.Refused(err, plan.Plan)
 	}
 	return err
@@ -53,14 +54,14 @@ func withGuard(c history.Change) history.Change {
 // checkRewindOptions refuses an invalid choice for undone steps or an invalid guard, and waits for the layout.
 func (rp *Repairs) checkRewindOptions(ctx context.Context, choice history.Undone, guard *history.Guard) error {
 	if err := cmp.Or(choice.Validate(), guard.Validate()); err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return rp.router.AwaitLayout(ctx)
 }
 
 // planRewind finds out what a rewind would repeat, and what speaks against it.
-func (rp *Repairs) planRewind(ctx context.Context, ref leader.InstanceRef, choice history.Undone, guard *history.Guard) (preview.RewindPlan, error) {
-	root, err := rp.forecast(ctx, leader.ForecastRequest{Instance: ref, Action: history.Rewind, Undone: choice, Guard: guard})
+func (rp *Repairs) planRewind(ctx context.Context, ref api.InstanceRef, choice history.Undone, guard *history.Guard) (preview.RewindPlan, error) {
+	root, err := rp.forecast(ctx, api.ForecastRequest{Instance: ref, Action: history.Rewind, Undone: choice, Guard: guard})
 	if err != nil {
 		return preview.RewindPlan{}, err
 	}
@@ -76,7 +77,7 @@ func (rp *Repairs) rewindSource() preview.Source {
 }
 
 // undoneByAncestors implements [preview.Source].UndoneAbove.
-func (rp *Repairs) undoneByAncestors(ctx context.Context, child leader.Instance) (_ []history.UndoneStep, clause string, _ error) {
+func (rp *Repairs) undoneByAncestors(ctx context.Context, child api.Instance) (_ []history.UndoneStep, clause string, _ error) {
 	const (
 		rewindIt = "; rewind that orchestration, or restore the effects by hand and use --undone keep"
 		gone     = "whose history is gone, so a saga may have undone steps; check the effects by hand and use --undone keep"
@@ -85,10 +86,10 @@ func (rp *Repairs) undoneByAncestors(ctx context.Context, child leader.Instance)
 		if child.Parent == nil || child.Parent.Instance.IsEntity() {
 			break
 		}
-		ref := leader.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}
-		parent, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+		ref := api.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}
+		parent, err := rp.runs.Status(ctx, api.StatusRequest{Instance: ref})
 		unknown := []history.UndoneStep{{Instance: ref.ID, Step: preview.UnknownSteps}}
-		if errors.Is(err, leader.ErrNotFound) {
+		if errors.Is(err, api.ErrNotFound) {
 			if !child.BelowSaga {
 				return nil, gone, nil
 			}
@@ -106,7 +107,7 @@ func (rp *Repairs) undoneByAncestors(ctx context.Context, child leader.Instance)
 			}
 		}
 		switch undone := saga.Undone(ref.ID); {
-		case errors.Is(err, leader.ErrNotFound):
+		case errors.Is(err, api.ErrNotFound):
 			continue // it was rewound or purged meanwhile
 		case err != nil:
 			return nil, "", fmt.Errorf("read its parent %q: %w", ref.ID, err)
@@ -129,18 +130,18 @@ func (rp *Repairs) undoneByAncestors(ctx context.Context, child leader.Instance)
 }
 
 // ancestorThatContinued implements [preview.Source].WentOnAbove. A parent that has completed may have passed the failure on, too.
-func (rp *Repairs) ancestorThatContinued(ctx context.Context, child leader.Instance) (_ history.InstanceID, clause string, _ error) {
+func (rp *Repairs) ancestorThatContinued(ctx context.Context, child api.Instance) (_ history.InstanceID, clause string, _ error) {
 	for range history.MaxDepth {
 		if child.Parent == nil || child.Parent.Instance.IsEntity() {
 			break
 		}
-		ref, saga := leader.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}, &partition.ParentSaga{Child: child.Ref.ID}
-		parent, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+		ref, saga := api.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}, &partition.ParentSaga{Child: child.Ref.ID}
+		parent, err := rp.runs.Status(ctx, api.StatusRequest{Instance: ref})
 		if err == nil {
 			err = rp.readEpisodes(ctx, ref, saga.Add)
 		}
 		switch {
-		case errors.Is(err, leader.ErrNotFound):
+		case errors.Is(err, api.ErrNotFound):
 			return ref.ID, "whose history is gone", nil
 		case err != nil:
 			return "", "", fmt.Errorf("read its parent %q: %w", ref.ID, err)
@@ -165,10 +166,10 @@ func (rp *Repairs) ancestorThatContinued(ctx context.Context, child leader.Insta
 func mayHaveUndone(s history.Status) bool { return s == history.Failed || s == history.Canceled }
 
 // readEpisodes calls add with each episode of a history.
-func (rp *Repairs) readEpisodes(ctx context.Context, ref leader.InstanceRef, add func([]history.Event) error) error {
+func (rp *Repairs) readEpisodes(ctx context.Context, ref api.InstanceRef, add func([]history.Event) error) error {
 	var read historyMemory
 	defer read.release()
-	for next := (leader.HistoryRequest{Instance: ref}); ; {
+	for next := (api.HistoryRequest{Instance: ref}); ; {
 		page, err := rp.runs.History(ctx, next)
 		if err != nil {
 			return err
@@ -189,9 +190,9 @@ func (rp *Repairs) readEpisodes(ctx context.Context, ref leader.InstanceRef, add
 }
 
 // replaySagaNotes lets the code replay a history of an earlier release. known is false if no code can do that.
-func (rp *Repairs) replaySagaNotes(ctx context.Context, ref leader.InstanceRef) (notes history.Notes, known bool, err error) {
-	answer, err := rp.runs.Query(ctx, leader.QueryRequest{Instance: ref, Name: history.NotesQuery})
-	if errors.Is(err, leader.ErrUnbound) || errors.Is(err, leader.ErrNoHandler) || answer.Failure != nil {
+func (rp *Repairs) replaySagaNotes(ctx context.Context, ref api.InstanceRef) (notes history.Notes, known bool, err error) {
+	answer, err := rp.runs.Query(ctx, api.QueryRequest{Instance: ref, Name: history.NotesQuery})
+	if errors.Is(err, contract.ErrUnbound) || errors.Is(err, contract.ErrNoHandler) || answer.Failure != nil {
 		return nil, false, nil
 	}
 	if err == nil {
@@ -205,11 +206,11 @@ func (rp *Repairs) replaySagaNotes(ctx context.Context, ref leader.InstanceRef) 
 
 // queueRefusal returns why the queue of a run would not take it back at an age, or "". A newer run may still come
 // afterwards, so the owner checks again when the run asks.
-func (rp *Repairs) queueRefusal(ctx context.Context, in leader.Instance, age history.QueueAge) (string, error) {
+func (rp *Repairs) queueRefusal(ctx context.Context, in api.Instance, age history.QueueAge) (string, error) {
 	if in.Queue == nil || age == 0 || in.Queue.Validate() != nil {
 		return "", nil
 	}
-	a, err := route.QueuePosition.Invoke(ctx, rp.router, leader.PositionRequest{Instance: in.Ref, Queue: in.Queue.Queue, Key: in.Queue.Key, Age: age})
+	a, err := route.QueuePosition.Invoke(ctx, rp.router, api.PositionRequest{Instance: in.Ref, Queue: in.Queue.Queue, Key: in.Queue.Key, Age: age})
 	if err != nil {
 		return "", fmt.Errorf("ask the owner of queue %q: %w", in.Queue.Queue, err)
 	}

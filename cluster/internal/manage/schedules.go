@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/cron"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -48,8 +47,8 @@ func (e *scheduleError) Error() string { return e.text }
 func (e *scheduleError) Unwrap() error { return e.is }
 
 var (
-	errNoSchedule = &scheduleError{"there is no schedule with that name", leader.ErrNotFound}
-	errNameTaken  = &scheduleError{"a schedule with that name exists", leader.ErrExists}
+	errNoSchedule = &scheduleError{"there is no schedule with that name", api.ErrNotFound}
+	errNameTaken  = &scheduleError{"a schedule with that name exists", api.ErrExists}
 )
 
 // Pauses between two looks for the answer of a schedule.
@@ -60,9 +59,9 @@ const (
 
 // ChangeSchedule changes a schedule, or creates one. who must have an ID. A repeated request changes nothing
 // more, and gets the same answer for ten minutes, unless another request has deleted the schedule.
-// Errors: [leader.ErrNotFound], [leader.ErrInvalid] with the reason, [leader.ErrExists] if [schedule.Create]
+// Errors: [api.ErrNotFound], [api.ErrInvalid] with the reason, [api.ErrExists] if [schedule.Create]
 // finds a schedule, [ErrNotTriggered], those of [Runs.Signal].
-func (fl *Flow) ChangeSchedule(ctx context.Context, hub history.TaskHub, name string, c schedule.Command, who leader.RequestIdentity) (schedule.Answer, error) {
+func (fl *Flow) ChangeSchedule(ctx context.Context, hub history.TaskHub, name string, c schedule.Command, who api.RequestIdentity) (schedule.Answer, error) {
 	if err := fl.router.AwaitLayout(ctx); err != nil {
 		return schedule.Answer{}, err
 	}
@@ -70,15 +69,15 @@ func (fl *Flow) ChangeSchedule(ctx context.Context, hub history.TaskHub, name st
 	if err := checkCommand(name, c); err != nil {
 		return schedule.Answer{}, err
 	}
-	signal := leader.SignalRequest{
-		Entity: leader.InstanceRef{Hub: hub, ID: schedule.EntityID(name)}, Operation: schedules.ChangeOperation, Identity: who,
+	signal := api.SignalRequest{
+		Entity: api.InstanceRef{Hub: hub, ID: schedule.EntityID(name)}, Operation: schedules.ChangeOperation, Identity: who,
 	}
 	s, err := fl.readSchedule(ctx, hub, name)
-	if c.Action == schedule.Delete && errors.Is(err, leader.ErrNotFound) {
+	if c.Action == schedule.Delete && errors.Is(err, api.ErrNotFound) {
 		return schedule.Answer{Request: c.Request}, fl.confirmDelete(ctx, signal)
 	}
 	exists := err == nil
-	if !exists && !(c.Action.Creates() && errors.Is(err, leader.ErrNotFound)) {
+	if !exists && !(c.Action.Creates() && errors.Is(err, api.ErrNotFound)) {
 		return schedule.Answer{}, err
 	}
 	if c.Action == schedule.Reset && fl.layouts.Current().FormatLevel < schedule.Level {
@@ -91,7 +90,7 @@ func (fl *Flow) ChangeSchedule(ctx context.Context, hub history.TaskHub, name st
 }
 
 // sendToSchedule sends a command, and waits for its answer. s is the schedule so far.
-func (fl *Flow) sendToSchedule(ctx context.Context, signal leader.SignalRequest, s *schedule.State, c schedule.Command) (_ schedule.Answer, err error) {
+func (fl *Flow) sendToSchedule(ctx context.Context, signal api.SignalRequest, s *schedule.State, c schedule.Command) (_ schedule.Answer, err error) {
 	name, _ := schedule.NameOf(signal.Entity.ID)
 	exists := s.Exists()
 	if c.Spec, err = admitSpec(c, s); err != nil {
@@ -108,14 +107,14 @@ func (fl *Flow) sendToSchedule(ctx context.Context, signal leader.SignalRequest,
 		return schedule.Answer{}, err
 	}
 	a, err := fl.awaitAnswer(ctx, signal.Entity, s, name, c)
-	if errors.Is(err, leader.ErrRequestExpired) && !exists && c.Spec.Zone != "" {
+	if errors.Is(err, api.ErrRequestExpired) && !exists && c.Spec.Zone != "" {
 		// A schedule that does not exist cannot answer, so the cause is not known. A new request may succeed.
 		return a, &scheduleError{fmt.Sprintf("the schedule does not exist: either its node does not know the zone %.64q, or another request has deleted it; check that all nodes have that zone, and try again", c.Spec.Zone), err}
 	}
 	return a, err
 }
 
-// checkCommand returns a [leader.ErrInvalid] unless a command can be sent to a schedule.
+// checkCommand returns a [api.ErrInvalid] unless a command can be sent to a schedule.
 func checkCommand(name string, c schedule.Command) error {
 	err := schedule.ValidateName(name)
 	if err == nil {
@@ -125,7 +124,7 @@ func checkCommand(name string, c schedule.Command) error {
 		err = errors.New("the request has no ID")
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	return nil
 }
@@ -140,7 +139,7 @@ func admitSpec(c schedule.Command, stored *schedule.State) (*schedule.Spec, erro
 		return nil, err
 	}
 	if err := cron.CheckZone(spec.Zone); err != nil && spec.Zone != stored.Spec.Zone {
-		return nil, fmt.Errorf("%w: zone: %w", leader.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: zone: %w", api.ErrInvalid, err)
 	}
 	spec.Cron = cron.Portable(spec.Cron)
 	return &spec, nil
@@ -148,24 +147,24 @@ func admitSpec(c schedule.Command, stored *schedule.State) (*schedule.Spec, erro
 
 // confirmDelete returns nil if an earlier copy of the signal has deleted the schedule. The answers of the
 // schedule are gone, but its partition remembers the signal.
-func (fl *Flow) confirmDelete(ctx context.Context, signal leader.SignalRequest) error {
+func (fl *Flow) confirmDelete(ctx context.Context, signal api.SignalRequest) error {
 	signal.OnlyRepeat = true
 	err := fl.runs.Signal(ctx, signal)
-	if errors.Is(err, leader.ErrNotFound) {
+	if errors.Is(err, api.ErrNotFound) {
 		return errNoSchedule
 	}
 	return err
 }
 
 // awaitAnswer waits until a schedule has answered a command that was committed. before is its state before that.
-func (fl *Flow) awaitAnswer(ctx context.Context, entity leader.InstanceRef, before *schedule.State, name string, c schedule.Command) (schedule.Answer, error) {
+func (fl *Flow) awaitAnswer(ctx context.Context, entity api.InstanceRef, before *schedule.State, name string, c schedule.Command) (schedule.Answer, error) {
 	for pause := firstPollPause; ; pause = min(2*pause, maxPollPause) {
-		e, err := fl.runs.Entity(ctx, leader.EntityStatusRequest{Entity: entity, State: true})
+		e, err := fl.runs.Entity(ctx, api.EntityStatusRequest{Entity: entity, State: true})
 		if err != nil {
 			return schedule.Answer{}, err
 		}
 		s, err := decodeSchedule(name, e)
-		if a, err := answerOf(s, c); !errors.Is(err, leader.ErrRequestExpired) {
+		if a, err := answerOf(s, c); !errors.Is(err, api.ErrRequestExpired) {
 			return a, err
 		}
 		gone := before.Exists() && !s.Created.Equal(before.Created) // deleted, and perhaps created again
@@ -177,7 +176,7 @@ func (fl *Flow) awaitAnswer(ctx context.Context, entity leader.InstanceRef, befo
 		case gone && !c.Action.Creates():
 			return schedule.Answer{}, errNoSchedule
 		case e.Backlog == 0: // the command has run, and its answer is gone
-			return schedule.Answer{}, leader.ErrRequestExpired
+			return schedule.Answer{}, api.ErrRequestExpired
 		}
 		if !chans.Sleep(ctx, pause) {
 			return schedule.Answer{}, fmt.Errorf("wait for the answer of schedule %q: %w", name, ctx.Err())
@@ -185,26 +184,26 @@ func (fl *Flow) awaitAnswer(ctx context.Context, entity leader.InstanceRef, befo
 	}
 }
 
-// answerOf returns the answer to a command. [leader.ErrRequestExpired]: the schedule has none.
+// answerOf returns the answer to a command. [api.ErrRequestExpired]: the schedule has none.
 func answerOf(s *schedule.State, c schedule.Command) (schedule.Answer, error) {
 	a, found := s.Answer(c.Request)
 	switch {
 	case !found:
-		return a, leader.ErrRequestExpired
+		return a, api.ErrRequestExpired
 	case a.Exists:
 		return a, errNameTaken
 	case a.Error != "" && c.Action == schedule.Trigger:
 		return a, fmt.Errorf("%w: %s", ErrNotTriggered, a.Error)
 	case a.Error != "":
-		return a, fmt.Errorf("%w: %s", leader.ErrInvalid, a.Error)
+		return a, fmt.Errorf("%w: %s", api.ErrInvalid, a.Error)
 	}
 	return a, nil
 }
 
-// Schedule describes a schedule. Error: [leader.ErrNotFound].
+// Schedule describes a schedule. Error: [api.ErrNotFound].
 func (fl *Flow) Schedule(ctx context.Context, hub history.TaskHub, name string) (schedule.View, error) {
 	if err := schedule.ValidateName(name); err != nil {
-		return schedule.View{}, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return schedule.View{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	s, err := fl.readSchedule(ctx, hub, name)
 	if err != nil {
@@ -213,9 +212,9 @@ func (fl *Flow) Schedule(ctx context.Context, hub history.TaskHub, name string) 
 	return s.View(time.Now().UTC()), nil
 }
 
-// readSchedule returns the state of a schedule. It is empty after an error. Error: [leader.ErrNotFound].
+// readSchedule returns the state of a schedule. It is empty after an error. Error: [api.ErrNotFound].
 func (fl *Flow) readSchedule(ctx context.Context, hub history.TaskHub, name string) (*schedule.State, error) {
-	e, err := fl.runs.Entity(ctx, leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: hub, ID: schedule.EntityID(name)}, State: true})
+	e, err := fl.runs.Entity(ctx, api.EntityStatusRequest{Entity: api.InstanceRef{Hub: hub, ID: schedule.EntityID(name)}, State: true})
 	if err != nil {
 		return &schedule.State{}, err
 	}
@@ -227,8 +226,8 @@ func (fl *Flow) ScheduledRuns() scheduled.Runs {
 	return scheduled.Runs{Read: fl.readSchedule, Change: fl.ChangeSchedule, Status: fl.runs.Status, Log: fl.log}
 }
 
-// decodeSchedule reads the state of a schedule. Error: [leader.ErrNotFound] if it does not exist.
-func decodeSchedule(name string, e leader.Entity) (*schedule.State, error) {
+// decodeSchedule reads the state of a schedule. Error: [api.ErrNotFound] if it does not exist.
+func decodeSchedule(name string, e api.Entity) (*schedule.State, error) {
 	s := &schedule.State{}
 	if !e.Exists {
 		return s, errNoSchedule

@@ -3,14 +3,14 @@ package manage
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Suspend keeps the code of an instance from running until [Runs.Resume]. Below [history.FamilyLevel], it suspends no
 // children, like the nodes of the previous release.
-func (rs *Runs) Suspend(ctx context.Context, req leader.SuspendRequest) error {
+func (rs *Runs) Suspend(ctx context.Context, req api.SuspendRequest) error {
 	if err := rs.router.AwaitLayout(ctx); err != nil {
 		return err
 	}
@@ -29,14 +29,14 @@ func (rs *Runs) limitToFormatLevel(c history.Change) history.Change {
 }
 
 // Resume lets the code of a suspended instance run again.
-func (rs *Runs) Resume(ctx context.Context, req leader.ResumeRequest) error {
+func (rs *Runs) Resume(ctx context.Context, req api.ResumeRequest) error {
 	_, err := route.Resume.Invoke(ctx, rs.router, req)
 	return err
 }
 
 // Terminate ends an instance without running its code. With Recurse, it returns when all sub-orchestrations
 // have ended, too, even if the instance had ended before. After an error, some may still run; repeat the call.
-func (rs *Runs) Terminate(ctx context.Context, req leader.TerminateRequest) error {
+func (rs *Runs) Terminate(ctx context.Context, req api.TerminateRequest) error {
 	return rs.trees.Terminate(ctx, req)
 }
 
@@ -48,6 +48,6 @@ func (rs *Runs) Terminate(ctx context.Context, req leader.TerminateRequest) erro
 // The children come first, so that a repeated request finds those that are left. Each has an identity that
 // belongs to the request, so the number is right even then. Errors: [local.ErrNeedsUpgrade], and those of
 // [leader.Leader.Purge].
-func (rs *Runs) Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error) {
+func (rs *Runs) Purge(ctx context.Context, req api.PurgeRequest, children bool) (int64, error) {
 	return rs.trees.Purge(ctx, req, children)
 }

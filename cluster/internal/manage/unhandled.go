@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // UnhandledQuery selects what nobody has handled in a task hub, and a page of it.
@@ -21,18 +21,18 @@ type UnhandledQuery struct {
 }
 
 // Unhandled lists one kind after the other. The items of one ID and kind come together. A page may be empty, and still
-// have a token. Errors: [rpc.ErrUnavailable], [leader.ErrInvalid].
+// have a token. Errors: [rpc.ErrUnavailable], [api.ErrInvalid].
 func (rs *Runs) Unhandled(ctx context.Context, q UnhandledQuery) (list FailedSignalsList, _ error) {
 	kinds, err := kindsToList(&q.Filter)
 	if err != nil {
-		return list, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return list, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	var token string
 	if q.Token != "" {
 		kind, rest, _ := strings.Cut(q.Token, ".")
 		i := slices.Index(kinds, history.UnhandledKind(kind))
 		if i < 0 {
-			return list, fmt.Errorf("%w: the token is not one of this list", leader.ErrInvalid)
+			return list, fmt.Errorf("%w: the token is not one of this list", api.ErrInvalid)
 		}
 		kinds, token = kinds[i:], rest
 	}
@@ -102,8 +102,8 @@ func (rs *Runs) stepsToCheck(ctx context.Context, q UnhandledQuery, cursor strin
 	if q.Filter.ID == "" {
 		filter := history.Filter{WaitsFor: history.WaitsForCheck.String(), IDPrefix: q.Filter.IDPrefix}
 		runs, err = rs.Instances(ctx, InstancesQuery{Hub: q.Hub, Filter: filter, Cursor: cursor})
-	} else if in, missing := rs.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: q.Hub, ID: q.Filter.ID}}); !errors.Is(missing, leader.ErrNotFound) {
-		runs.Instances, err = []*leader.Instance{&in}, missing
+	} else if in, missing := rs.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: q.Hub, ID: q.Filter.ID}}); !errors.Is(missing, api.ErrNotFound) {
+		runs.Instances, err = []*api.Instance{&in}, missing
 	}
 	for _, in := range runs.Instances {
 		for _, step := range in.ToCheck {

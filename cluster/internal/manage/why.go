@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/local"
@@ -19,7 +20,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/why"
 )
 
@@ -52,23 +52,23 @@ type Diagnosis struct {
 const failoverTimeout = 4 * time.Second
 
 // Why says why an orchestration or an entity does not move. A partition without a leader is an answer, not
-// an error. Errors: [leader.ErrNotFound], and [rpc.ErrUnavailable] while this node belongs to no cluster.
-func (dg *Diagnosis) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, error) {
+// an error. Errors: [api.ErrNotFound], and [rpc.ErrUnavailable] while this node belongs to no cluster.
+func (dg *Diagnosis) Why(ctx context.Context, ref api.InstanceRef) (why.Answer, error) {
 	return why.Explain(ref.Hub, ref.ID, func(id history.InstanceID) (why.Facts, error) {
-		facts, err := dg.readFacts(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id})
-		if errors.Is(err, leader.ErrNotFound) && id != ref.ID {
+		facts, err := dg.readFacts(ctx, api.InstanceRef{Hub: ref.Hub, ID: id})
+		if errors.Is(err, api.ErrNotFound) && id != ref.ID {
 			return why.Facts{Missing: true}, nil
 		}
 		facts.Causes = dg.explainer.WithLostConnections(ref.Hub, id, facts.Causes)
 		facts.CodecWait = func(c history.Cause, w *history.Worker) string {
-			return dg.hosts.CodecWait(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c, w)
+			return dg.hosts.CodecWait(ctx, api.InstanceRef{Hub: ref.Hub, ID: id}, c, w)
 		}
 		facts.ToCheckBelow = func() []history.InstanceID {
-			return dg.trees.ToCheckBelow(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id})
+			return dg.trees.ToCheckBelow(ctx, api.InstanceRef{Hub: ref.Hub, ID: id})
 		}
 		facts.Preview = dg.rewindPreviews(ctx, ref.Hub)
 		facts.WorkerOf = func(c history.Cause) *history.Worker {
-			return dg.workerOf(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c)
+			return dg.workerOf(ctx, api.InstanceRef{Hub: ref.Hub, ID: id}, c)
 		}
 		facts.Meant = func(c history.Cause) string {
 			return dg.explainer.SimilarName(history.WorkOf(ref.Hub, c.Name, c.Version), c, dispatch.NameHints{})
@@ -83,8 +83,8 @@ func (dg *Diagnosis) rewindPreviews(ctx context.Context, hub history.TaskHub) fu
 	return func(id history.InstanceID, c history.Change) (history.Preview, error) {
 		ctx, cancel := context.WithDeadline(ctx, deadline())
 		defer cancel()
-		p, err := dg.repairs.Preview(ctx, leader.InstanceRef{Hub: hub, ID: id}, c)
-		if errors.Is(err, leader.ErrNotFound) {
+		p, err := dg.repairs.Preview(ctx, api.InstanceRef{Hub: hub, ID: id}, c)
+		if errors.Is(err, api.ErrNotFound) {
 			return history.Preview{Refusal: err.Error()}, nil
 		}
 		return p, err
@@ -92,7 +92,7 @@ func (dg *Diagnosis) rewindPreviews(ctx context.Context, hub history.TaskHub) fu
 }
 
 // readFacts asks the leader of an instance.
-func (dg *Diagnosis) readFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
+func (dg *Diagnosis) readFacts(ctx context.Context, ref api.InstanceRef) (why.Facts, error) {
 	read := dg.orchestrationFacts
 	if ref.ID.IsEntity() {
 		read = dg.entityFacts
@@ -108,8 +108,8 @@ func (dg *Diagnosis) readFacts(ctx context.Context, ref leader.InstanceRef) (why
 }
 
 // orchestrationFacts reads what [Diagnosis.Why] needs to know of an orchestration.
-func (dg *Diagnosis) orchestrationFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
-	in, err := dg.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+func (dg *Diagnosis) orchestrationFacts(ctx context.Context, ref api.InstanceRef) (why.Facts, error) {
+	in, err := dg.runs.Status(ctx, api.StatusRequest{Instance: ref})
 	if err != nil {
 		return why.Facts{}, err
 	}
@@ -128,8 +128,8 @@ func (dg *Diagnosis) orchestrationFacts(ctx context.Context, ref leader.Instance
 }
 
 // entityFacts reads what [Diagnosis.Why] needs to know of an entity.
-func (dg *Diagnosis) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
-	e, err := route.Entity.Invoke(ctx, dg.router, leader.EntityStatusRequest{Entity: ref})
+func (dg *Diagnosis) entityFacts(ctx context.Context, ref api.InstanceRef) (why.Facts, error) {
+	e, err := route.Entity.Invoke(ctx, dg.router, api.EntityStatusRequest{Entity: ref})
 	if err != nil {
 		return why.Facts{}, err
 	}
@@ -162,7 +162,7 @@ func (dg *Diagnosis) noLeaderCause(partition uint32) history.Cause {
 }
 
 // workerOf returns the worker that has a running attempt or step; see [why.Facts].
-func (dg *Diagnosis) workerOf(ctx context.Context, ref leader.InstanceRef, c history.Cause) *history.Worker {
+func (dg *Diagnosis) workerOf(ctx context.Context, ref api.InstanceRef, c history.Cause) *history.Worker {
 	if !c.OnWorker && !c.OnGoWorker && !dg.directory.AnyIn(ref.Hub) {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (dg *Diagnosis) workerOf(ctx context.Context, ref leader.InstanceRef, c his
 const positionTimeout = 2 * time.Second
 
 // addQueuePositions adds what the owner of its queue knows to the causes of an instance.
-func (dg *Diagnosis) addQueuePositions(ctx context.Context, ref leader.InstanceRef, causes []history.Cause) {
+func (dg *Diagnosis) addQueuePositions(ctx context.Context, ref api.InstanceRef, causes []history.Cause) {
 	i := slices.IndexFunc(causes, func(c history.Cause) bool { return c.Kind == history.WaitsForQueue && c.Queue != nil })
 	if i < 0 {
 		return
@@ -192,7 +192,7 @@ func (dg *Diagnosis) addQueuePositions(ctx context.Context, ref leader.InstanceR
 	ctx, cancel := context.WithTimeout(ctx, positionTimeout)
 	defer cancel()
 	c := &causes[i]
-	a, err := route.QueuePosition.Invoke(ctx, dg.router, leader.PositionRequest{Instance: ref, Queue: c.Target, Key: c.Queue.Key})
+	a, err := route.QueuePosition.Invoke(ctx, dg.router, api.PositionRequest{Instance: ref, Queue: c.Target, Key: c.Queue.Key})
 	if err != nil {
 		c.Reason = fmt.Sprintf("the owner of the queue does not answer: %v", err)
 		return

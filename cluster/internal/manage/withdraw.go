@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/fleet"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/shell"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // WithdrawRelease takes all work from the Go workers of a release, also from those that connect later. With undo, they
@@ -28,11 +28,11 @@ func (hs *Hubs) withdraw(ctx context.Context, hub history.TaskHub, release strin
 		return err
 	}
 	if err := (history.Canary{Release: release}).Check(); err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	name := history.ReleaseName(release)
 	if meant := fleet.Meant(name, hs.hosts.ConnectedReleases(hub)); meant != "" && !undo && !hs.hosts.IsWithdrawn(hub, name) {
-		return fmt.Errorf("%w: no worker of release %q is connected; did you mean %q?", leader.ErrInvalid, release, meant)
+		return fmt.Errorf("%w: no worker of release %q is connected; did you mean %q?", api.ErrInvalid, release, meant)
 	}
 	return hs.changeHub(ctx, hub, func(to peer.NodeID, cluster string) error {
 		if undo {

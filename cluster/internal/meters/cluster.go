@@ -11,11 +11,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/layout"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // ofCluster labels the metrics that rules combine across nodes. So the rules stay right if one Prometheus
@@ -69,7 +69,7 @@ func (ps *Parts) collectOpen(to chan<- prometheus.Metric, p uint32, sums map[his
 	}
 	byHub, err := l.OpenInstances()
 	if err != nil {
-		if !errors.Is(err, leader.ErrNotLeading) {
+		if !errors.Is(err, api.ErrNotLeading) {
 			ps.Log.Warn("could not count the open instances", "partition", p, "error", err)
 		}
 		return

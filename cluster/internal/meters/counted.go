@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -45,7 +46,7 @@ func NewCounted() *Counted {
 func (m *Counted) Fsync(took time.Duration) { m.fsync.Observe(took.Seconds()) }
 
 // AttemptEnded counts an attempt of an activity, by its name and in its task hub.
-func (m *Counted) AttemptEnded(hub history.TaskHub, name string, r leader.ActivityResult) {
+func (m *Counted) AttemptEnded(hub history.TaskHub, name string, r contract.ActivityResult) {
 	m.byName.attemptEnded(name, r)
 	m.Hubs.AttemptEnded(hub, name, r)
 }

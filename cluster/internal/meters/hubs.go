@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -111,7 +112,7 @@ func (h *Hubs) Ended(hub history.TaskHub, e leader.Ended) {
 }
 
 // AttemptEnded counts an attempt of an activity.
-func (h *Hubs) AttemptEnded(hub history.TaskHub, name string, r leader.ActivityResult) {
+func (h *Hubs) AttemptEnded(hub history.TaskHub, name string, r contract.ActivityResult) {
 	h.activities.get(hub, name, used).end(outcomeOf(r), r.Ran)
 }
 

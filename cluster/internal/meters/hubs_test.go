@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -42,7 +43,7 @@ func TestSeriesOfTaskHubsAreBounded(t *testing.T) {
 
 func TestCountingByTaskHubAllocatesNothing(t *testing.T) {
 	h := newHubs()
-	results := []leader.ActivityResult{{}, {Pending: true}, {Failure: &history.Failure{}},
+	results := []contract.ActivityResult{{}, {Pending: true}, {Failure: &history.Failure{}},
 		{Failure: &history.Failure{Type: history.FailureTimeout}}, {Failure: &history.Failure{Type: history.FailureCanceled}}}
 	if n := testing.AllocsPerRun(100, func() {
 		h.Began("shop", "order")

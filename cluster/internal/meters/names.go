@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -82,7 +83,7 @@ func (m *nameMetrics) orchestrationEnded(e leader.Ended) {
 }
 
 // attemptEnded counts an attempt of an activity.
-func (m *nameMetrics) attemptEnded(name string, r leader.ActivityResult) {
+func (m *nameMetrics) attemptEnded(name string, r contract.ActivityResult) {
 	s, outcome := m.activities.series(name, true), outcomeOf(r)
 	if outcome == "completed" {
 		s.completed.Observe(r.Ran.Seconds())
@@ -91,7 +92,7 @@ func (m *nameMetrics) attemptEnded(name string, r leader.ActivityResult) {
 	m.attempts.WithLabelValues(s.label, outcome).Observe(r.Ran.Seconds())
 }
 
-func outcomeOf(r leader.ActivityResult) string {
+func outcomeOf(r contract.ActivityResult) string {
 	outcome := "completed"
 	switch {
 	case r.Pending:

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -16,7 +17,7 @@ func TestNamesWithMetricsAreBounded(t *testing.T) {
 	m := newNameMetrics()
 	for i := range maxNames + 500 {
 		m.began(fmt.Sprint("o", i))
-		m.attemptEnded("a\xff", leader.ActivityResult{Ran: time.Second}) // no valid text, as Prometheus wants it
+		m.attemptEnded("a\xff", contract.ActivityResult{Ran: time.Second}) // no valid text, as Prometheus wants it
 		m.orchestrationEnded(leader.Ended{Name: fmt.Sprint("never-ran", i), Status: history.Terminated})
 	}
 	m.orchestrationEnded(leader.Ended{Name: "o7", Status: history.Failed, Ran: true})

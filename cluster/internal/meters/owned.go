@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -16,7 +17,7 @@ const maxOwnedRead = 10 * maxNames
 func readOwned[T any](ps *Parts, what string, read func(l *leader.Leader, most int) ([]T, error)) (all []T) {
 	for _, l := range ps.Replicas.Leaders() {
 		owned, err := read(l, maxOwnedRead-len(all))
-		if err != nil && !errors.Is(err, leader.ErrNotLeading) {
+		if err != nil && !errors.Is(err, api.ErrNotLeading) {
 			ps.Log.Warn("could not read the "+what, "error", err)
 		}
 		all = append(all, owned...)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -33,7 +34,7 @@ func (ps *Parts) collectWork(ctx context.Context, to chan<- prometheus.Metric) {
 	sum := make(map[history.Work]leader.Workload)
 	for _, l := range ps.Replicas.Leaders() {
 		all, err := l.Workload(ctx)
-		if err != nil && !errors.Is(err, leader.ErrNotLeading) {
+		if err != nil && !errors.Is(err, api.ErrNotLeading) {
 			ps.Log.Warn("could not count the work that waits", "error", err)
 		}
 		for work, w := range all {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
@@ -86,13 +87,13 @@ func (f *Feed) Meter(m leader.Meter) leader.Meter { return pulseMeter{m, &f.puls
 func (f *Feed) Touch() { f.pulses.committed.Fire() }
 
 // Changes returns the newest news as soon as its number is higher than seen. There is news after something
-// was committed, or a node or a leader came or went. Errors: [rpc.ErrUnavailable], [leader.ErrOverloaded] and
+// was committed, or a node or a leader came or went. Errors: [rpc.ErrUnavailable], [api.ErrOverloaded] and
 // that of the context.
 func (f *Feed) Changes(ctx context.Context, seen uint64) (News, error) {
 	waiters := f.use(1)
 	defer f.use(-1)
 	if waiters > maxNewsWaiters {
-		return News{}, fmt.Errorf("%w: too many callers watch the cluster", leader.ErrOverloaded)
+		return News{}, fmt.Errorf("%w: too many callers watch the cluster", api.ErrOverloaded)
 	}
 	for {
 		published := f.published.Wait()

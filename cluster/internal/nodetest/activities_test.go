@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // tasks runs one activity after the other, as the test binds and schedules it.
@@ -66,15 +66,15 @@ func (w *testCluster) three() {
 }
 
 // begin starts jobs as an instance whose partition is led by the node.
-func (w *testCluster) begin(at string, n int) leader.InstanceRef {
+func (w *testCluster) begin(at string, n int) api.InstanceRef {
 	w.t.Helper()
 	return w.launch(w.nodes[at], startOf("jobs", w.idLedBy(at, "j"), n))
 }
 
 // end waits for the end of an instance by way of a node.
-func (w *testCluster) end(by string, ref leader.InstanceRef) leader.Instance {
+func (w *testCluster) end(by string, ref api.InstanceRef) api.Instance {
 	w.t.Helper()
-	in, err := w.nodes[by].Wait(w.within(5*time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+	in, err := w.nodes[by].Wait(w.within(5*time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func TestCompleteFromOutside(t *testing.T) {
 		w.three()
 		ref := w.begin("b", 6)
 		w.until("six are left outside", func() bool {
-			in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+			in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 			return err == nil && strings.Count(strings.Join(in.Waiting, "\n"), "waits for completion by token at1-") == 6
 		})
 		w.crash("b")
@@ -103,14 +103,14 @@ func TestCompleteFromOutside(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			req := leader.CompleteRequest{Token: token, Result: history.Payload(fmt.Sprintf(`"by %d"`, i)), Identity: leader.RequestIdentity{ID: fmt.Sprint("c", i), Sent: time.Now()}}
+			req := api.CompleteRequest{Token: token, Result: history.Payload(fmt.Sprintf(`"by %d"`, i)), Identity: api.RequestIdentity{ID: fmt.Sprint("c", i), Sent: time.Now()}}
 			for range 2 {
 				if err := w.nodes["c"].CompleteActivity(w.within(time.Minute), req); err != nil {
 					t.Fatalf("complete %d: %v", i, err)
 				}
 			}
 			req.Identity.ID += " again"
-			if err := w.nodes["a"].CompleteActivity(w.within(time.Minute), req); !errors.Is(err, leader.ErrStale) {
+			if err := w.nodes["a"].CompleteActivity(w.within(time.Minute), req); !errors.Is(err, api.ErrStale) {
 				t.Errorf("complete %d once more: %v", i, err)
 			}
 		}
@@ -182,12 +182,12 @@ func TestSilence(t *testing.T) {
 		w.three()
 		ref := w.begin("b", 1)
 		w.until("the second attempt runs", func() bool { return len(seen.read()) == 1 })
-		in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+		in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 		if err != nil || !strings.Contains(strings.Join(in.Waiting, ""), "sent no heartbeat for longer than 3s") {
 			t.Errorf("%v, %v", in.Waiting, err)
 		}
 		time.Sleep(10 * time.Second) // longer than its heartbeat timeout; now it sends some
-		if err := w.nodes["a"].Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}); err != nil {
+		if err := w.nodes["a"].Terminate(w.within(time.Minute), api.TerminateRequest{Instance: ref}); err != nil {
 			t.Fatal(err)
 		}
 		w.until("it heard", func() bool { return len(seen.read()) == 2 })
@@ -259,7 +259,7 @@ func TestAtMostOnce(t *testing.T) {
 		}
 		done, unknown := 0, 0
 		for i := range count {
-			in := w.end("a", leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("o", i))})
+			in := w.end("a", api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("o", i))})
 			var outcomes []string
 			var d, u int
 			if err := json.Unmarshal(in.Output, &outcomes); err != nil || len(outcomes) != 2 {

@@ -14,8 +14,8 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestEncryptedArchive(t *testing.T) {
@@ -30,7 +30,7 @@ func TestEncryptedArchive(t *testing.T) {
 			return w.nodes["a"].SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Second}, Archive: dir, EncryptTo: keys, PlainArchive: keys == ""})
 		}
 		for _, wrong := range []string{" ", "age1", key.String()} {
-			if err := set(t.TempDir(), wrong); !errors.Is(err, leader.ErrInvalid) {
+			if err := set(t.TempDir(), wrong); !errors.Is(err, api.ErrInvalid) {
 				t.Errorf("the keys %q: %v", wrong, err)
 			}
 		}
@@ -42,8 +42,8 @@ func TestEncryptedArchive(t *testing.T) {
 			}
 			w.run(a, a, startOf("chain", id, 1))
 			w.until("it is purged", func() bool {
-				_, err := a.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef(history.InstanceID(id))})
-				return errors.Is(err, leader.ErrNotFound)
+				_, err := a.Status(w.within(time.Minute), api.StatusRequest{Instance: entityRef(history.InstanceID(id))})
+				return errors.Is(err, api.ErrNotFound)
 			})
 			files, err := filepath.Glob(filepath.Join(dir, "*", "*", "*"))
 			if err != nil || len(files) != 1 || filepath.Ext(files[0]) != pattern {

@@ -18,10 +18,10 @@ import (
 	"filippo.io/age"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pieces"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // objectStore is silent once it has an object, until it is repaired.
@@ -74,8 +74,8 @@ func TestArchiveInStore(t *testing.T) {
 		must(err)
 		must(n.SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Second}, Archive: "own://box", EncryptTo: key.Recipient().String()}))
 		purged := func(id history.InstanceID) bool {
-			_, err := n.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef(id)})
-			return errors.Is(err, leader.ErrNotFound)
+			_, err := n.Status(w.within(time.Minute), api.StatusRequest{Instance: entityRef(id)})
+			return errors.Is(err, api.ErrNotFound)
 		}
 		time.Sleep(2 * time.Minute) // a new leader purges nothing for a minute, and the write then waits for two
 		w.until("the write times out", func() bool { return strings.Contains(w.logged(), "could not write an archive") })
@@ -119,7 +119,7 @@ func TestArchiveInStoreIsRefused(t *testing.T) {
 		w.start("a", 1)
 		w.ready()
 		settings := &history.HubSettings{Archive: "s3://box"}
-		if err := w.nodes["a"].SetTaskHub(t.Context(), "", settings); !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), "OpenArchive") {
+		if err := w.nodes["a"].SetTaskHub(t.Context(), "", settings); !errors.Is(err, api.ErrInvalid) || !strings.Contains(err.Error(), "OpenArchive") {
 			t.Errorf("on a node without stores: %v", err)
 		}
 	})

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
@@ -172,7 +172,7 @@ func (m *mailbox) race(o *reprise.Orchestration) error {
 }
 
 // openMailbox starts the nodes and a run, sends it all its letters, and lets it begin.
-func openMailbox(w *testCluster, m mailbox, letterBytes int, nodes ...string) leader.InstanceRef {
+func openMailbox(w *testCluster, m mailbox, letterBytes int, nodes ...string) api.InstanceRef {
 	w.bind = bindMail
 	w.configure = func(c *cluster.Config) {
 		c.Partitions, c.TuneRaft = 1, func(c *raftlog.Config) { c.SnapshotLogBytes = 1 << 40 } // the log keeps all that is written
@@ -192,7 +192,7 @@ func openMailbox(w *testCluster, m mailbox, letterBytes int, nodes ...string) le
 			l = letter{n + 1, make([]byte, letterBytes*3/4)}
 			_, _ = random.Read(l.Text) // never fails
 		}
-		req := leader.RaiseRequest{Instance: ref, Name: name, Data: route.MustJSON(l), Identity: leader.RequestIdentity{ID: fmt.Sprint(n), Sent: time.Now()}}
+		req := api.RaiseRequest{Instance: ref, Name: name, Data: route.MustJSON(l), Identity: api.RequestIdentity{ID: fmt.Sprint(n), Sent: time.Now()}}
 		if err := w.nodes["a"].Raise(w.within(time.Minute), req); err != nil {
 			w.t.Fatal(err)
 		}
@@ -201,10 +201,10 @@ func openMailbox(w *testCluster, m mailbox, letterBytes int, nodes ...string) le
 }
 
 // readsAllMail waits for the end of the run. The logs of node a must stay below so many bytes.
-func readsAllMail(w *testCluster, ref leader.InstanceRef, limit int) {
+func readsAllMail(w *testCluster, ref api.InstanceRef, limit int) {
 	w.t.Helper()
 	for began := time.Now(); ; time.Sleep(mailStep) { // simulated; the logs are measured while the run reads
-		in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+		in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 		written := 0
 		for _, g := range w.nodes["a"].groups() {
 			written += int(g.Stats().LogBytes)
@@ -308,8 +308,8 @@ func TestBacklogKeepsItsPlaceThroughCrashes(t *testing.T) {
 }
 
 // leaderIfOvertaken returns the leader of a run, if its history has at least so many turns that have overtaken events.
-func leaderIfOvertaken(w *testCluster, ref leader.InstanceRef, turns int) string {
-	page, err := w.nodes["a"].History(w.within(time.Minute), leader.HistoryRequest{Instance: ref})
+func leaderIfOvertaken(w *testCluster, ref api.InstanceRef, turns int) string {
+	page, err := w.nodes["a"].History(w.within(time.Minute), api.HistoryRequest{Instance: ref})
 	for _, e := range page.Events {
 		if note, _ := e.Note(); len(note.Overtaken) > 0 {
 			turns--
@@ -328,10 +328,10 @@ func TestOvertakenEventsAfterARewind(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		ref := openMailbox(w, mailbox{Want: 100, Race: "First", FailsAt: 3}, 500, "a")
 		n := w.nodes["a"]
-		if in, err := n.Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Failed {
+		if in, err := n.Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Failed {
 			t.Fatalf("the run is %v: %v", in.Status, err)
 		}
-		if err := n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Identity: leader.RequestIdentity{ID: "rewind", Sent: time.Now()}}); err != nil {
+		if err := n.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Identity: api.RequestIdentity{ID: "rewind", Sent: time.Now()}}); err != nil {
 			t.Fatal(err)
 		}
 		readsAllMail(w, ref, 2<<20)
@@ -345,15 +345,15 @@ func TestForkWaitsForNoOvertakenEvent(t *testing.T) {
 		n := w.nodes["a"]
 		readsAllMail(w, ref, 2<<20)
 		for event := int64(24); event < 50; event++ { // at some of these, the code waits for the next letter
-			fork := leader.InstanceRef{Hub: ref.Hub, ID: history.InstanceID(fmt.Sprint("fork-", event))}
+			fork := api.InstanceRef{Hub: ref.Hub, ID: history.InstanceID(fmt.Sprint("fork-", event))}
 			_, err := n.Fork(w.within(time.Minute), cluster.ForkRequest{
 				Instance: ref, Undone: allowRepeats, Event: event, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032x", event)),
-				Identity: leader.RequestIdentity{ID: string(fork.ID), Sent: time.Now()},
+				Identity: api.RequestIdentity{ID: string(fork.ID), Sent: time.Now()},
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if in, err := n.Wait(w.within(time.Minute), leader.WaitRequest{Instance: fork, Ended: true}); err != nil || !in.Status.Ended() {
+			if in, err := n.Wait(w.within(time.Minute), api.WaitRequest{Instance: fork, Ended: true}); err != nil || !in.Status.Ended() {
 				t.Fatalf("the fork at event %d is %v: %v", event, in.Status, err)
 			}
 		}
@@ -365,10 +365,10 @@ func TestBacklogSurvivesARewind(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		const letters, letterBytes = 24, 1 << 20
 		ref := openMailbox(w, mailbox{Want: letters, Each: true, Step: "call", FailsAt: 3}, letterBytes, "a")
-		if in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Failed {
+		if in, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Failed {
 			t.Fatalf("the run is %v: %v", in.Status, err)
 		}
-		if err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Identity: leader.RequestIdentity{ID: "rewind", Sent: time.Now()}}); err != nil {
+		if err := w.nodes["a"].Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Identity: api.RequestIdentity{ID: "rewind", Sent: time.Now()}}); err != nil {
 			t.Fatal(err)
 		}
 		readsAllMail(w, ref, 12*letters*letterBytes)
@@ -383,11 +383,11 @@ func TestBacklogSurvivesLeaders(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			time.Sleep(10*mailStep + mailStep/2) // it reads some letters
 			n := w.nodes["a"]
-			answer, err := n.Query(w.within(time.Minute), leader.QueryRequest{Instance: ref, Name: mailRead.Name()})
+			answer, err := n.Query(w.within(time.Minute), api.QueryRequest{Instance: ref, Name: mailRead.Name()})
 			if got := string(answer.Result); err != nil || got == "" || got == fmt.Sprint(letters) {
 				t.Errorf("a query in between got %q, %v", got, err)
 			}
-			in, err := n.Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+			in, err := n.Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 			if err != nil || len(in.Causes) != 1 || in.Causes[0].Kind != history.WaitsForTimer || len(in.Untaken) <= history.MaxUntaken {
 				t.Errorf("it waits for %+v, and lists %d events: %v", in.Causes, len(in.Untaken), err)
 			}

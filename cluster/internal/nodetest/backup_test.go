@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/rowpage"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // keptRows are the rows of a partition in a backup. It implements partition.Reader.
@@ -151,7 +151,7 @@ func TestCutsAreConsistent(t *testing.T) {
 			inTransit += checkCut(t, parts)
 			for i := 1; i <= started; i++ {
 				id := history.InstanceID(fmt.Sprint("t", i))
-				p, _ := n.Router.PartitionOf(leader.InstanceRef{Hub: "default", ID: id})
+				p, _ := n.Router.PartitionOf(api.InstanceRef{Hub: "default", ID: id})
 				if r, err := partition.ReadRecord(parts[p], partition.NewAddress(p, "default", id)); r == nil || err != nil {
 					t.Errorf("cut %d lacks %s: %v", cut.Number, id, err)
 				}
@@ -177,7 +177,7 @@ func TestHeldStates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, _ := n.Router.PartitionOf(leader.InstanceRef{Hub: "default", ID: "c"})
+		p, _ := n.Router.PartitionOf(api.InstanceRef{Hub: "default", ID: "c"})
 		read := cluster.BackupRead{Cut: cut.Number, Partition: p, Node: "a"}
 		page, err := n.ReadBackup(t.Context(), read)
 		if err != nil || len(page.Rows) == 0 {

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // bill is the input of "charge" in release 1. Later releases have a discount, and their orders use it.
@@ -41,7 +41,7 @@ type cashier struct {
 	codec  reprise.Codec
 	option reprise.ActivityOption
 	broken string // the release whose charges fail
-	orders []leader.InstanceRef
+	orders []api.InstanceRef
 
 	mu     sync.Mutex     // guards ledger
 	ledger map[string]int // attempts, as "caller>release", with " in full" if the discount is lost
@@ -125,7 +125,7 @@ func (s *cashier) order(n int, name string) {
 func (s *cashier) wantLedger(want ...string) map[string]int {
 	s.t.Helper()
 	for _, ref := range s.orders {
-		if _, err := s.nodes["a"].Wait(s.within(7*time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil {
+		if _, err := s.nodes["a"].Wait(s.within(7*time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil {
 			s.t.Fatalf("wait for %s: %v", ref.ID, err)
 		}
 	}
@@ -211,8 +211,8 @@ func TestNoDiscountIsLostByAnotherProgram(t *testing.T) {
 			s.deploy("2", "c", 1, s.bindCharge)
 			s.order(12, "checkout")
 			pass(time.Second / 2)
-			if !slices.ContainsFunc(s.orders, func(ref leader.InstanceRef) bool {
-				in, err := s.nodes["a"].Status(s.within(time.Minute), leader.StatusRequest{Instance: ref})
+			if !slices.ContainsFunc(s.orders, func(ref api.InstanceRef) bool {
+				in, err := s.nodes["a"].Status(s.within(time.Minute), api.StatusRequest{Instance: ref})
 				return err == nil && len(in.Causes) == 1 && strings.Contains(in.Causes[0].Reason, "other releases do not get it")
 			}) {
 				t.Error("no order says why it waits")

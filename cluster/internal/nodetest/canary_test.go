@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -44,7 +44,7 @@ func withShop(t *testing.T, f func(*testing.T, *shop)) {
 
 func (s *shop) liveNode() *testNode { return cmp.Or(s.nodes["n1"], s.nodes["n2"]) }
 
-func (s *shop) ranOn(ref leader.InstanceRef) string {
+func (s *shop) ranOn(ref api.InstanceRef) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ran[ref.ID]
@@ -104,33 +104,33 @@ func (s *shop) canary(release string, percent float64, autoStop bool) {
 	settleWork()
 }
 
-func (s *shop) sales(prefix, mode string, n int) (refs []leader.InstanceRef) {
+func (s *shop) sales(prefix, mode string, n int) (refs []api.InstanceRef) {
 	for i := range n {
 		refs = append(refs, s.launch(s.liveNode(), startOf("sale", fmt.Sprint(prefix, i), mode)))
 	}
 	return refs
 }
 
-func (s *shop) pay(refs ...leader.InstanceRef) {
+func (s *shop) pay(refs ...api.InstanceRef) {
 	s.t.Helper()
 	for _, ref := range refs {
-		req := leader.RaiseRequest{Instance: ref, Name: "pay", Data: history.Payload("0"), Identity: leader.RequestIdentity{ID: "pay " + string(ref.ID), Sent: time.Now()}}
+		req := api.RaiseRequest{Instance: ref, Name: "pay", Data: history.Payload("0"), Identity: api.RequestIdentity{ID: "pay " + string(ref.ID), Sent: time.Now()}}
 		if err := s.liveNode().Raise(s.within(time.Minute), req); err != nil {
 			s.t.Fatal(err)
 		}
 	}
 }
 
-func (s *shop) outcome(ref leader.InstanceRef) string {
+func (s *shop) outcome(ref api.InstanceRef) string {
 	s.t.Helper()
-	in, err := s.liveNode().Wait(s.within(2*time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+	in, err := s.liveNode().Wait(s.within(2*time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 	if err != nil {
 		s.t.Fatalf("%s: %v; it waits for %q", ref.ID, err, s.status(s.liveNode(), ref).Waiting)
 	}
 	return fmt.Sprint(in.Status, " ", strings.Trim(string(in.Output), `"`))
 }
 
-func (s *shop) wantOutcome(want string, refs ...leader.InstanceRef) {
+func (s *shop) wantOutcome(want string, refs ...api.InstanceRef) {
 	s.t.Helper()
 	for _, ref := range refs {
 		if got := s.outcome(ref); got != fmt.Sprint(history.Completed, " ", want) {
@@ -168,7 +168,7 @@ func TestABrokenCanaryStopsItself(t *testing.T) {
 				open := s.sales("open", "waits", 20)
 				s.canary("v2", 10, true)
 				bad := s.release("v2", judge, bug)
-				var all []leader.InstanceRef
+				var all []api.InstanceRef
 				for round := range 30 {
 					if round == 3 { // before there is proof; both releases lose their node
 						s.crash(judge)
@@ -221,7 +221,7 @@ func TestRunsStayWithTheirRelease(t *testing.T) {
 		s.canary("v2", 50, false)
 		canary := s.release("v2", "n2", nil)
 		settleWork()
-		on := map[string][]leader.InstanceRef{}
+		on := map[string][]api.InstanceRef{}
 		mixed := s.sales("mixed", "waits", 40)
 		settleWork()
 		for _, ref := range mixed {
@@ -307,7 +307,7 @@ func TestARewoundRunStaysWithItsRelease(t *testing.T) {
 			}
 			return errors.New("broken")
 		})
-		failing := func(prefix string) leader.InstanceRef {
+		failing := func(prefix string) api.InstanceRef {
 			ref := s.sales(prefix, "quick", 1)[0]
 			if got := s.outcome(ref); !strings.HasPrefix(got, history.Failed.String()) {
 				t.Fatalf("%s is %s", ref.ID, got)
@@ -321,8 +321,8 @@ func TestARewoundRunStaysWithItsRelease(t *testing.T) {
 		s.release("v2", "n2", nil)
 		settleWork()
 		repaired.Store(true)
-		for _, ref := range []leader.InstanceRef{before, during} {
-			if err := s.liveNode().Rewind(s.within(time.Minute), leader.RewindRequest{Instance: ref}); err != nil {
+		for _, ref := range []api.InstanceRef{before, during} {
+			if err := s.liveNode().Rewind(s.within(time.Minute), api.RewindRequest{Instance: ref}); err != nil {
 				t.Fatal(err)
 			}
 			s.wantOutcome("v1 v1", ref)
@@ -346,13 +346,13 @@ func TestANewUpdateFindsTheNewRelease(t *testing.T) {
 		}
 
 		// The update comes in one episode with an event.
-		if err := s.nodes["n3"].Suspend(s.within(time.Minute), leader.SuspendRequest{Instance: open[2]}); err != nil {
+		if err := s.nodes["n3"].Suspend(s.within(time.Minute), api.SuspendRequest{Instance: open[2]}); err != nil {
 			t.Fatal(err)
 		}
 		go func() {
 			settleWork()
 			s.pay(open[2])
-			if err := s.nodes["n3"].Resume(s.within(time.Minute), leader.ResumeRequest{Instance: open[2]}); err != nil {
+			if err := s.nodes["n3"].Resume(s.within(time.Minute), api.ResumeRequest{Instance: open[2]}); err != nil {
 				t.Error(err)
 			}
 		}()
@@ -395,7 +395,7 @@ func TestANewUpdateBesideALocalActivity(t *testing.T) {
 		settleWork()
 		for before, ref := range open {
 			pay := func(id string) {
-				req := leader.RaiseRequest{Instance: ref, Name: "pay", Data: history.Payload("0"), Identity: leader.RequestIdentity{ID: id, Sent: time.Now()}}
+				req := api.RaiseRequest{Instance: ref, Name: "pay", Data: history.Payload("0"), Identity: api.RequestIdentity{ID: id, Sent: time.Now()}}
 				if err := n.Raise(s.within(time.Minute), req); err != nil {
 					t.Error(err)
 				}

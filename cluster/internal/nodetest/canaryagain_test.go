@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // taxing starts a release that charges 1200 once the bank is up. In v1 the activity adds the tax, in v2 the orchestrator.
@@ -49,9 +49,9 @@ func (s *shop) taxing(name string, rules rules, bankIsUp *atomic.Bool) *testGoWo
 }
 
 // forkAfterFirstTurn forks a run through a node, at its first call.
-func (s *shop) forkAfterFirstTurn(ref leader.InstanceRef, via string, rules rules) leader.InstanceRef {
+func (s *shop) forkAfterFirstTurn(ref api.InstanceRef, via string, rules rules) api.InstanceRef {
 	s.t.Helper()
-	fork := leader.InstanceRef{Hub: ref.Hub, ID: ref.ID + history.InstanceID(via)}
+	fork := api.InstanceRef{Hub: ref.Hub, ID: ref.ID + history.InstanceID(via)}
 	req := cluster.ForkRequest{Instance: ref, Event: 5, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%.16x", sha256.Sum256([]byte(fork.ID))))}
 	req.Undone = req.Undone.AllowRepeats()
 	if rules == newRules {
@@ -79,13 +79,13 @@ func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
 		s.canary("v2", 100, false)
 		s.taxing("v1", newRules, &bankIsUp)
 		all = append(all, s.sales("retried", "retries", 3)...)
-		both := func(way string) []leader.InstanceRef {
+		both := func(way string) []api.InstanceRef {
 			return append(s.sales(way, "", 1), s.sales(way+" parent", "child", 1)...)
 		}
 		rewound, guarded, forked := both("rewound"), both("guarded"), both("forked")
 		suspended := s.sales("suspended", "retries", 1)[0]
 		settleWork()
-		check(n.Suspend(s.within(time.Minute), leader.SuspendRequest{Instance: suspended}))
+		check(n.Suspend(s.within(time.Minute), api.SuspendRequest{Instance: suspended}))
 		s.canary("v2", 0, false)
 		for _, node := range []string{"n2", "n3"} {
 			s.crash(node)
@@ -94,10 +94,10 @@ func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
 		}
 
 		bankIsUp.Store(true)
-		check(n.Resume(s.within(time.Minute), leader.ResumeRequest{Instance: suspended}))
+		check(n.Resume(s.within(time.Minute), api.ResumeRequest{Instance: suspended}))
 		for i, ref := range forked {
-			check(n.Rewind(s.within(time.Minute), leader.RewindRequest{Instance: rewound[i]}))
-			check(n.Rewind(s.within(time.Minute), leader.RewindRequest{Instance: guarded[i], Guard: &history.Guard{}}))
+			check(n.Rewind(s.within(time.Minute), api.RewindRequest{Instance: rewound[i]}))
+			check(n.Rewind(s.within(time.Minute), api.RewindRequest{Instance: guarded[i], Guard: &history.Guard{}}))
 			for via := range s.nodes { // only one of them leads the original
 				all = append(all, s.forkAfterFirstTurn(ref, via, newRules))
 			}

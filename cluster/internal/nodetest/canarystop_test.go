@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -120,9 +120,9 @@ func TestACanaryFromItsScheduledRunsToAllEntities(t *testing.T) {
 		}
 		settleWork()
 		s.mu.Lock()
-		on := map[string][]leader.InstanceRef{}
+		on := map[string][]api.InstanceRef{}
 		for id, release := range s.ran {
-			on[release] = append(on[release], leader.InstanceRef{Hub: "default", ID: id})
+			on[release] = append(on[release], api.InstanceRef{Hub: "default", ID: id})
 		}
 		s.mu.Unlock()
 		if len(on) != 2 {

@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -80,9 +79,9 @@ func TestCancelThroughACrash(t *testing.T) {
 			return w.runs["linger"] >= count
 		})
 		for i := range count {
-			req := leader.CancelRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("g", i))}, Reason: "enough",
-				Identity: leader.RequestIdentity{ID: fmt.Sprint("c", i), Sent: time.Now()},
+			req := api.CancelRequest{
+				Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("g", i))}, Reason: "enough",
+				Identity: api.RequestIdentity{ID: fmt.Sprint("c", i), Sent: time.Now()},
 			}
 			if err := w.nodes["a"].Cancel(w.within(time.Minute), req); err != nil {
 				t.Fatalf("cancel %d: %v", i, err)
@@ -93,7 +92,7 @@ func TestCancelThroughACrash(t *testing.T) {
 		}
 		for i := range count {
 			id := history.InstanceID(fmt.Sprint("g", i))
-			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: "default", ID: id}, Ended: true, Payloads: true})
+			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), api.WaitRequest{Instance: api.InstanceRef{Hub: "default", ID: id}, Ended: true, Payloads: true})
 			if err != nil || got.Status != history.Canceled || got.Failure == nil || !strings.Contains(got.Failure.Message, "enough") {
 				t.Errorf("%s: %v with failure %+v, %v", id, got.Status, got.Failure, err)
 			}

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Children are in all partitions; their starts and ends find the way through the
@@ -28,8 +28,8 @@ func TestChildrenThroughACrash(t *testing.T) {
 		time.Sleep(30 * time.Millisecond) // of the bubble's time: they are in the middle of it
 		w.crash("b")
 		for i, want := range []string{"81", "200", "1"} {
-			ref := leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("t", i))}
-			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+			ref := api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("t", i))}
+			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 			if err != nil || got.Status != history.Completed || string(got.Output) != want {
 				t.Errorf("tree %+v: %v with output %s, want %s; %v, %+v", shapes[i], got.Status, got.Output, want, err, got.Failure)
 			}
@@ -44,32 +44,32 @@ func TestTerminateChildren(t *testing.T) {
 			w.start(n, 3)
 		}
 		w.ready()
-		root := leader.InstanceRef{Hub: "default", ID: "root"}
+		root := api.InstanceRef{Hub: "default", ID: "root"}
 		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("tree", "root", branch{4, 2})); err != nil {
 			t.Fatal(err)
 		}
-		var children []leader.InstanceRef
-		page, err := w.nodes["a"].History(w.within(time.Minute), leader.HistoryRequest{Instance: root})
+		var children []api.InstanceRef
+		page, err := w.nodes["a"].History(w.within(time.Minute), api.HistoryRequest{Instance: root})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, e := range page.Events {
 			if b, ok := e.Body.(*history.SubOrchestrationInstanceCreated); ok {
-				children = append(children, leader.InstanceRef{Hub: "default", ID: b.Instance})
+				children = append(children, api.InstanceRef{Hub: "default", ID: b.Instance})
 			}
 		}
 		if len(children) != 4 {
 			t.Fatalf("%d children: %v", len(children), page.Events)
 		}
-		err = w.nodes["b"].Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: root, Reason: history.Payload(`"enough"`), Recurse: true})
+		err = w.nodes["b"].Terminate(w.within(time.Minute), api.TerminateRequest{Instance: root, Reason: history.Payload(`"enough"`), Recurse: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, ref := range children {
-			got, err := leader.Instance{}, leader.ErrNotFound
-			for ctx := w.within(time.Minute); errors.Is(err, leader.ErrNotFound) && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+			got, err := api.Instance{}, api.ErrNotFound
+			for ctx := w.within(time.Minute); errors.Is(err, api.ErrNotFound) && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 				// Its start may still be on its way; its end comes behind that.
-				got, err = w.nodes["c"].Wait(ctx, leader.WaitRequest{Instance: ref, Ended: true})
+				got, err = w.nodes["c"].Wait(ctx, api.WaitRequest{Instance: ref, Ended: true})
 			}
 			if err != nil || got.Status != history.Terminated || got.Parent == nil || got.Parent.Instance != "root" {
 				t.Errorf("child %s: %v of %+v, %v", ref.ID, got.Status, got.Parent, err)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // everyNodeSays waits until a metric has the same sum on each node.
@@ -33,7 +32,7 @@ func TestLastBackupSurvivesNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.EndBackup(w.within(time.Minute), cut.Number)
-		if err := n.RecordBackup(w.within(time.Minute), "another"); !errors.Is(err, leader.ErrInvalid) {
+		if err := n.RecordBackup(w.within(time.Minute), "another"); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("the backup of another cluster: %v", err)
 		}
 		w.everyNodeSays(metric, 0)

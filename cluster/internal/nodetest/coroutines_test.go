@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/api"
 )
 
 var crew = reprise.NewOrchestrator[int, int]("crew")
@@ -63,7 +63,7 @@ func TestCoroutinesThroughACrash(t *testing.T) {
 		w.crash("b")
 		for i := range count {
 			ref := startOf("crew", fmt.Sprint("crew", i), 20).Instance
-			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 			if err != nil || string(got.Output) != "40" {
 				t.Errorf("%s: %v with output %s, %+v, %v", ref.ID, got.Status, got.Output, got.Failure, err)
 			}

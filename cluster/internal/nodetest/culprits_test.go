@@ -13,15 +13,15 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func identity(id string) leader.RequestIdentity {
-	return leader.RequestIdentity{ID: id, Sent: time.Now()}
+func identity(id string) api.RequestIdentity {
+	return api.RequestIdentity{ID: id, Sent: time.Now()}
 }
 
 // One culprit among long innocent activities, of its own name too, is held after at most five deaths. The others
@@ -46,7 +46,7 @@ func TestCulpritIsHeld(t *testing.T) {
 					if later := slices.Compact(slices.Clone(s.deaths[2:])); len(later) > 1 {
 						t.Errorf("suspects have run on several nodes: %q", s.deaths)
 					}
-					if err := s.nodes["a"].Terminate(s.within(time.Minute), leader.TerminateRequest{Instance: culprit, Identity: identity("end")}); err != nil {
+					if err := s.nodes["a"].Terminate(s.within(time.Minute), api.TerminateRequest{Instance: culprit, Identity: identity("end")}); err != nil {
 						t.Fatal(err)
 					}
 					s.passUntil(3*time.Minute, "the innocent run", s.are(history.ActivityRunning, innocent...))
@@ -65,7 +65,7 @@ func TestCulpritIsHeld(t *testing.T) {
 }
 
 // checkNamed checks that the log, the overview, "why" and the metric name the one held activity.
-func (s *supervisor) checkNamed(culprit leader.InstanceRef) {
+func (s *supervisor) checkNamed(culprit api.InstanceRef) {
 	s.t.Helper()
 	if !slices.ContainsFunc(strings.Split(s.logged(), "\n"), func(line string) bool {
 		return strings.Contains(line, "quarantined an activity") && strings.Contains(line, "instance="+string(culprit.ID)+" activity=convert")
@@ -86,17 +86,17 @@ func (s *supervisor) checkNamed(culprit leader.InstanceRef) {
 }
 
 // waysOut end a hold at once, after the cause was repaired.
-var waysOut = map[string]func(*supervisor, leader.InstanceRef) error{
-	"retry": func(s *supervisor, ref leader.InstanceRef) error {
-		return s.nodes["a"].RetryNow(s.within(time.Minute), leader.RetryNowRequest{Activity: s.taskOf(ref), Identity: identity("retry")})
+var waysOut = map[string]func(*supervisor, api.InstanceRef) error{
+	"retry": func(s *supervisor, ref api.InstanceRef) error {
+		return s.nodes["a"].RetryNow(s.within(time.Minute), api.RetryNowRequest{Activity: s.taskOf(ref), Identity: identity("retry")})
 	},
-	"resolve": func(s *supervisor, ref leader.InstanceRef) error {
-		return s.nodes["a"].Resolve(s.within(time.Minute), leader.ResolveRequest{Activity: s.taskOf(ref), Result: history.Payload("1"), Identity: identity("resolve")})
+	"resolve": func(s *supervisor, ref api.InstanceRef) error {
+		return s.nodes["a"].Resolve(s.within(time.Minute), api.ResolveRequest{Activity: s.taskOf(ref), Result: history.Payload("1"), Identity: identity("resolve")})
 	},
-	"terminate": func(s *supervisor, ref leader.InstanceRef) error {
-		return s.nodes["a"].Terminate(s.within(time.Minute), leader.TerminateRequest{Instance: ref, Identity: identity("terminate")})
+	"terminate": func(s *supervisor, ref api.InstanceRef) error {
+		return s.nodes["a"].Terminate(s.within(time.Minute), api.TerminateRequest{Instance: ref, Identity: identity("terminate")})
 	},
-	"release": func(s *supervisor, _ leader.InstanceRef) error {
+	"release": func(s *supervisor, _ api.InstanceRef) error {
 		s.program = "v2"
 		s.restart("a")
 		return nil
@@ -105,7 +105,7 @@ var waysOut = map[string]func(*supervisor, leader.InstanceRef) error{
 
 // holdName starts many culprits, and waits until their name is held. It returns the three that have ended processes
 // alone, and the others.
-func (s *supervisor) holdName(n int, e errand) (held, others []leader.InstanceRef) {
+func (s *supervisor) holdName(n int, e errand) (held, others []api.InstanceRef) {
 	s.t.Helper()
 	e.After, e.Fatal = time.Second, true
 	all := s.order("bad", n, e)
@@ -191,7 +191,7 @@ func TestAtMostOnceAvoidsSuspects(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			supervised(t, nodes, func(t *testing.T, s *supervisor) {
-				var payments []leader.InstanceRef
+				var payments []api.InstanceRef
 				for i := range 20 {
 					// Not in the instant of a death: a leader that dies while it begins an attempt leaves the outcome unknown.
 					after := time.Duration(12+i)*time.Second + 371*time.Millisecond
@@ -224,7 +224,7 @@ func TestLongAtMostOnceTrialComesLast(t *testing.T) {
 // Culprits that run at most once fail, so none is held. Their name is.
 func TestAtMostOnceCulpritsHoldName(t *testing.T) {
 	supervised(t, 1, func(t *testing.T, s *supervisor) {
-		var all []leader.InstanceRef
+		var all []api.InstanceRef
 		for i := range 12 {
 			all = append(all, s.order(fmt.Sprint("pay", i, "-"), 1, errand{Activity: "pay", After: time.Duration(1+3*i) * time.Second, Fatal: true})...)
 		}
@@ -290,14 +290,14 @@ func TestCulpritOnWorkers(t *testing.T) {
 		for _, name := range []string{"a", "b"} {
 			go keepWorker(t.Context(), s.nodes[name], &deaths, &repaired)
 		}
-		start := func(id string) leader.InstanceRef {
+		start := func(id string) api.InstanceRef {
 			req := startOf("scripted", id, nil)
 			if _, err := s.nodes["a"].StartInstance(s.within(time.Minute), req); err != nil {
 				t.Fatal(err)
 			}
 			return req.Instance
 		}
-		innocent := []leader.InstanceRef{start("slow1"), start("slow2"), start("slow3")}
+		innocent := []api.InstanceRef{start("slow1"), start("slow2"), start("slow3")}
 		culprit := start("bad")
 		// Each worker that has died gets 30 seconds to answer.
 		s.passUntil(4*time.Minute, "the culprit is quarantined", s.are(history.ActivityHeld, culprit))
@@ -367,7 +367,7 @@ func TestTrialsGoOnWithoutADeadNode(t *testing.T) {
 		s.pass(5 * time.Second)
 		s.crash("c")
 		s.passUntil(30*time.Second, "all run", func() bool {
-			return !slices.ContainsFunc(long, func(ref leader.InstanceRef) bool {
+			return !slices.ContainsFunc(long, func(ref api.InstanceRef) bool {
 				causes := s.look(ref).Causes
 				return len(causes) != 1 || causes[0].State != history.ActivityRunning || causes[0].Node == "c"
 			})

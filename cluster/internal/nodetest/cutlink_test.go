@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestCutLink: two of three nodes cannot reach each other. Orchestrations with children in all
@@ -25,7 +24,7 @@ func TestCutLink(t *testing.T) {
 		w.ready()
 		w.eventually(w.nodes["c"], "leaders are spread", spreadAsPreferred)
 		w.network.Isolate([]peer.NodeID{"a"}, []peer.NodeID{"b"})
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for i := range 12 {
 			req := startOf("tree", fmt.Sprint("tree", i), branch{3, 2})
 			if _, err := w.nodes[names[i%3]].StartInstance(w.within(time.Minute), req); err != nil {
@@ -34,7 +33,7 @@ func TestCutLink(t *testing.T) {
 			refs = append(refs, req.Instance)
 		}
 		for i, ref := range refs {
-			got, err := w.nodes[names[(i+1)%3]].Wait(w.within(2*time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+			got, err := w.nodes[names[(i+1)%3]].Wait(w.within(2*time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 			if err != nil || string(got.Output) != "9" {
 				t.Errorf("%s: %s, %v", ref.ID, got.Output, err)
 			}

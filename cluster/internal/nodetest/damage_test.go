@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // copyFiles copies a directory of a running node file by file, as tar does. between is called
@@ -158,9 +157,9 @@ func healAll(w *testCluster, names ...string) (recovered int) {
 func (w *testCluster) missing(count int) (missing int) {
 	w.t.Helper()
 	for i := range count {
-		req := leader.StatusRequest{Instance: startOf("chain", fmt.Sprint("x", i), 0).Instance}
+		req := api.StatusRequest{Instance: startOf("chain", fmt.Sprint("x", i), 0).Instance}
 		switch _, err := w.nodes["b"].Status(w.within(time.Minute), req); {
-		case errors.Is(err, leader.ErrNotFound):
+		case errors.Is(err, api.ErrNotFound):
 			missing++
 		case err != nil:
 			w.t.Fatal(err)

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 	"github.com/reprise-run/reprise/worker"
 )
@@ -166,7 +166,7 @@ func TestQueueFollowsTheNewestRelease(t *testing.T) {
 		limitIs(10, "a rollback")
 		p.deploy("v1", 11)
 		limitIs(11, "a new configuration")
-		if _, err := w.nodes["a"].ChangeQueue(w.within(time.Minute), "default", history.QueueChange{Queue: "bills", Delete: true}, leader.RequestIdentity{ID: "delete", Sent: time.Now()}); err != nil {
+		if _, err := w.nodes["a"].ChangeQueue(w.within(time.Minute), "default", history.QueueChange{Queue: "bills", Delete: true}, api.RequestIdentity{ID: "delete", Sent: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
 		limitIs(0, "its deletion")

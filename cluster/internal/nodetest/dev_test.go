@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
@@ -20,7 +21,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
@@ -241,7 +241,7 @@ func TestAWorkerReplacesSamples(t *testing.T) {
 		time.Sleep(time.Second)
 		w.submit(startOf("fan", "sdk", 2))
 		p.decide(p.next(), endAction(history.Completed, "1"))
-		w.endsAs(leader.InstanceRef{Hub: "default", ID: "sdk"}, history.Completed, "1")
+		w.endsAs(api.InstanceRef{Hub: "default", ID: "sdk"}, history.Completed, "1")
 
 		// Another task hub keeps them.
 		other := startOf("fan", "fan", 2)

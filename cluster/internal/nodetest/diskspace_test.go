@@ -12,9 +12,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -67,7 +67,7 @@ func TestFullDisks(t *testing.T) {
 		w.run(a, a, startOf("chain", "one full disk", 1))
 
 		w.setFree(diskLow, "a")
-		if _, err := a.StartInstance(t.Context(), startOf("chain", "refused", 1)); !errors.Is(err, leader.ErrNoSpace) {
+		if _, err := a.StartInstance(t.Context(), startOf("chain", "refused", 1)); !errors.Is(err, api.ErrNoSpace) {
 			t.Errorf("a start with two full disks: %v", err)
 		}
 		if _, err := a.StartInstance(t.Context(), waits); err != nil {
@@ -90,17 +90,17 @@ func TestFullDisks(t *testing.T) {
 
 		// What exists can end.
 		raise := func(id string) error {
-			return a.Raise(t.Context(), leader.RaiseRequest{Instance: waits.Instance, Name: "item", Data: history.Payload("1"), Identity: leader.RequestIdentity{ID: id, Sent: time.Now()}})
+			return a.Raise(t.Context(), api.RaiseRequest{Instance: waits.Instance, Name: "item", Data: history.Payload("1"), Identity: api.RequestIdentity{ID: id, Sent: time.Now()}})
 		}
 		w.setFree(diskNone, "a", "c")
-		if err := raise("full"); !errors.Is(err, leader.ErrNoSpace) {
+		if err := raise("full"); !errors.Is(err, api.ErrNoSpace) {
 			t.Errorf("an event with full disks: %v", err)
 		}
 		w.setFree(diskLow, names...)
 		if err := raise("low"); err != nil {
 			t.Errorf("an event with little space: %v", err)
 		}
-		in, err := a.Wait(w.within(time.Minute), leader.WaitRequest{Instance: waits.Instance, Ended: true, Payloads: true})
+		in, err := a.Wait(w.within(time.Minute), api.WaitRequest{Instance: waits.Instance, Ended: true, Payloads: true})
 		if err != nil || string(in.Output) != "[1]" {
 			t.Errorf("%v, %s", err, in.Output)
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func nodeIn(d api.Cluster, name string) api.Node {
@@ -47,7 +46,7 @@ func undoDrain(w *testCluster, by, node string) {
 }
 
 // waitsForDrained waits until why names a drained node, and advises to undo its drain.
-func waitsForDrained(w *testCluster, by string, ref leader.InstanceRef, node string) {
+func waitsForDrained(w *testCluster, by string, ref api.InstanceRef, node string) {
 	w.t.Helper()
 	var answer string
 	for range 100 {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Kept executions survive a restore, and go with their instance, whatever deletes it. Each backup checks all rows.
@@ -48,14 +48,14 @@ func TestKeptExecutionsLastAsLongAsTheirInstance(t *testing.T) {
 			t.Helper()
 			for _, id := range ids {
 				ref := entityRef(history.InstanceID(id))
-				in, err := n.Status(t.Context(), leader.StatusRequest{Instance: ref})
-				if errors.Is(err, leader.ErrNotFound) {
+				in, err := n.Status(t.Context(), api.StatusRequest{Instance: ref})
+				if errors.Is(err, api.ErrNotFound) {
 					continue
 				}
 				must(err)
 				for _, e := range in.Earlier {
-					page, err := n.History(t.Context(), leader.HistoryRequest{Instance: ref, Execution: e.ID, Earlier: true})
-					if errors.Is(err, leader.ErrNotFound) { // it has just been deleted
+					page, err := n.History(t.Context(), api.HistoryRequest{Instance: ref, Execution: e.ID, Earlier: true})
+					if errors.Is(err, api.ErrNotFound) { // it has just been deleted
 						break
 					}
 					must(err)
@@ -81,7 +81,7 @@ func TestKeptExecutionsLastAsLongAsTheirInstance(t *testing.T) {
 				t.Fatalf("after %s, %d executions are left in %d rows, want the last %d", after, len(kept()), rows, len(want))
 			}
 		}
-		_, err := n.Purge(t.Context(), leader.PurgeRequest{Instance: entityRef("purged")}, true)
+		_, err := n.Purge(t.Context(), api.PurgeRequest{Instance: entityRef("purged")}, true)
 		must(err)
 		left("a purge", before[2:])
 		must(n.SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Second}}))

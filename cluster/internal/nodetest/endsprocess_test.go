@@ -11,16 +11,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // provoke makes lethal end the process in the given way.
-func (m *mortals) provoke(how string) leader.InstanceRef {
+func (m *mortals) provoke(how string) api.InstanceRef {
 	m.armed.Store(how != "replay")
 	ref := m.insistOnStart("culprit", how)
 	m.supervise(time.Second)
@@ -32,11 +33,11 @@ func (m *mortals) provoke(how string) leader.InstanceRef {
 		fallthrough
 	case "event":
 		m.insist(func(ctx context.Context, n *testNode) error {
-			return n.Raise(ctx, leader.RaiseRequest{Instance: ref, Name: "item", Data: history.Payload("1"), Identity: who})
+			return n.Raise(ctx, api.RaiseRequest{Instance: ref, Name: "item", Data: history.Payload("1"), Identity: who})
 		})
 	case "update":
 		m.insist(func(ctx context.Context, n *testNode) error {
-			_, err := n.Update(ctx, leader.UpdateRequest{Instance: ref, Name: "lethal-update", Input: history.Payload("1"), Identity: who})
+			_, err := n.Update(ctx, api.UpdateRequest{Instance: ref, Name: "lethal-update", Input: history.Payload("1"), Identity: who})
 			return err
 		})
 	}
@@ -72,7 +73,7 @@ func TestCodeThatEndsTheProcessIsHeld(t *testing.T) {
 			withMortals(t, c.mortals, func(t *testing.T, m *mortals) {
 				m.network.SetUsual(peer.Fault{MinDelay: time.Millisecond, MaxDelay: time.Millisecond})
 				ref := m.provoke(c.how)
-				var innocent []leader.InstanceRef
+				var innocent []api.InstanceRef
 				for i := range 8 {
 					innocent = append(innocent, m.insistOnStart(fmt.Sprint("innocent", i), "slow"))
 				}
@@ -86,8 +87,8 @@ func TestCodeThatEndsTheProcessIsHeld(t *testing.T) {
 }
 
 func TestHeldCodeIsNamedAndGetsOut(t *testing.T) {
-	for name, getOut := range map[string]func(*mortals, leader.InstanceRef){
-		"retry": func(m *mortals, ref leader.InstanceRef) {
+	for name, getOut := range map[string]func(*mortals, api.InstanceRef){
+		"retry": func(m *mortals, ref api.InstanceRef) {
 			m.must(m.retryHeld(ref))
 			m.supervise(10 * time.Second)
 			m.diedAtMost(1)
@@ -95,13 +96,13 @@ func TestHeldCodeIsNamedAndGetsOut(t *testing.T) {
 			m.armed.Store(false)
 			m.must(m.retryHeld(ref))
 		},
-		"terminate": func(m *mortals, ref leader.InstanceRef) {
-			m.must(m.nodes["a"].Terminate(m.within(time.Minute), leader.TerminateRequest{Instance: ref}))
+		"terminate": func(m *mortals, ref api.InstanceRef) {
+			m.must(m.nodes["a"].Terminate(m.within(time.Minute), api.TerminateRequest{Instance: ref}))
 			again := startOf("lethal", string(ref.ID), "harmless")
-			again.Identity, again.Execution, again.Reuse = requestNow("again"), "again", leader.DefaultReuse()
+			again.Identity, again.Execution, again.Reuse = requestNow("again"), "again", api.DefaultReuse()
 			m.launch(m.nodes["a"], again)
 		},
-		"release": func(m *mortals, ref leader.InstanceRef) {
+		"release": func(m *mortals, ref api.InstanceRef) {
 			m.restartAll()
 			m.supervise(5 * time.Second)
 			m.heldCause(ref)
@@ -109,7 +110,7 @@ func TestHeldCodeIsNamedAndGetsOut(t *testing.T) {
 			m.program = "second"
 			m.restartAll()
 		},
-		"time": func(m *mortals, ref leader.InstanceRef) {
+		"time": func(m *mortals, ref api.InstanceRef) {
 			m.supervise(4 * time.Minute) // a try after one minute, and the next one four minutes later
 			m.diedAtMost(1)
 			m.armed.Store(false)
@@ -140,7 +141,7 @@ func TestHeldCodeIsNamedAndGetsOut(t *testing.T) {
 				m.supervise(10 * time.Second)
 				m.diedAtMost(0)
 				m.hasEnded(ref)
-				if err := m.retryHeld(ref); !errors.Is(err, leader.ErrStale) || m.heldSeries() != "" {
+				if err := m.retryHeld(ref); !errors.Is(err, api.ErrStale) || m.heldSeries() != "" {
 					t.Errorf("a retry after the end: %v; metrics: %s", err, m.heldSeries())
 				}
 			})
@@ -160,7 +161,7 @@ func TestNameOfManyCulpritsIsHeld(t *testing.T) {
 	for _, every := range []int{1, 20} {
 		t.Run(fmt.Sprint("one in ", every), func(t *testing.T) {
 			withMortals(t, &mortals{size: 3, restartAfter: time.Second}, func(t *testing.T, m *mortals) {
-				var all []leader.InstanceRef
+				var all []api.InstanceRef
 				for i := range 200 {
 					req := startOf("lethal", fmt.Sprint(i), map[bool]string{true: "start"}[i%every == 0])
 					req.ScheduledStart = time.Now().Add(time.Second)
@@ -190,7 +191,7 @@ func TestOperationThatEndsTheProcess(t *testing.T) {
 		lethalInput := "-100" + strings.Repeat(" ", 100<<10)                                             // the leader does not keep so much in memory
 		ref, due := entityRef("@minefield@x"), time.Now().Add(3*time.Second)
 		for i, n := range []string{"1", "2", lethalInput, "4"} {
-			req := leader.SignalRequest{Entity: ref, Operation: "tread", Input: history.Payload(n), ScheduledTime: due.Add(time.Duration(i) * time.Millisecond), Identity: requestNow(i)}
+			req := api.SignalRequest{Entity: ref, Operation: "tread", Input: history.Payload(n), ScheduledTime: due.Add(time.Duration(i) * time.Millisecond), Identity: requestNow(i)}
 			m.must(m.nodes["a"].Signal(m.within(time.Minute), req))
 		}
 		m.supervise(30 * time.Second)
@@ -198,18 +199,18 @@ func TestOperationThatEndsTheProcess(t *testing.T) {
 		if reason := m.heldCause(ref).Reason; !strings.Contains(reason, `operation "tread" of entity "minefield"`) {
 			t.Error(reason)
 		}
-		resolve := leader.ResolveRequest{Activity: leader.PendingActivity{Instance: ref, TaskID: history.NoID}, Failure: &history.Failure{Message: "skipped"}, Identity: requestNow("skip")}
+		resolve := api.ResolveRequest{Activity: api.PendingActivity{Instance: ref, TaskID: history.NoID}, Failure: &history.Failure{Message: "skipped"}, Identity: requestNow("skip")}
 		for range 2 { // it takes effect once
 			m.must(m.nodes["b"].Resolve(m.within(time.Minute), resolve))
 		}
-		m.settled(m.nodes["a"], ref.ID, func(e leader.Entity) bool { return string(e.State) == "7" && e.Backlog == 0 })
+		m.settled(m.nodes["a"], ref.ID, func(e api.Entity) bool { return string(e.State) == "7" && e.Backlog == 0 })
 		if failed := m.failedSignals(m.nodes["a"]); len(failed) != 1 || string(failed[0].Input) != lethalInput {
 			t.Errorf("the failed signals are %.300s", fmt.Sprintf("%+v", failed))
 		} else if !failed[0].Failure.MayHaveActed {
 			t.Error("the operation has begun, but its failure says that it has not acted")
 		}
 		resolve.Identity = requestNow("again")
-		if err := m.nodes["b"].Resolve(m.within(time.Minute), resolve); !errors.Is(err, leader.ErrStale) {
+		if err := m.nodes["b"].Resolve(m.within(time.Minute), resolve); !errors.Is(err, api.ErrStale) {
 			t.Errorf("resolve of an entity that is not quarantined: %v", err)
 		}
 		m.supervise(time.Second)
@@ -222,15 +223,15 @@ func TestQueryThatEndsTheProcess(t *testing.T) {
 	withMortals(t, &mortals{size: 3, restartAfter: time.Second}, func(t *testing.T, m *mortals) {
 		ref := m.provoke("query")
 		m.insist(func(ctx context.Context, n *testNode) error {
-			_, err := n.Query(ctx, leader.QueryRequest{Instance: ref, Name: "lethal-query"})
+			_, err := n.Query(ctx, api.QueryRequest{Instance: ref, Name: "lethal-query"})
 			return err
 		})
 		m.supervise(40 * time.Second)
 		m.diedAtMost(5)
-		if _, err := m.ask(m.nodes["a"], "culprit", "lethal-query"); !errors.Is(err, leader.ErrNoHandler) || !strings.Contains(err.Error(), `query "lethal-query" of orchestrator "lethal" was running`) {
+		if _, err := m.ask(m.nodes["a"], "culprit", "lethal-query"); !errors.Is(err, contract.ErrNoHandler) || !strings.Contains(err.Error(), `query "lethal-query" of orchestrator "lethal" was running`) {
 			t.Errorf("the query: %v", err)
 		}
-		m.must(m.nodes["a"].Raise(m.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "item", Data: history.Payload("1")}))
+		m.must(m.nodes["a"].Raise(m.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "item", Data: history.Payload("1")}))
 		m.endsSoon(ref)
 	})
 }
@@ -254,7 +255,7 @@ func TestPreflightThatEndsTheProcess(t *testing.T) {
 func TestInnocentCodeSurvivesAStormOfKills(t *testing.T) {
 	dose.FullOnly(t, "it starts many nodes")
 	withMortals(t, &mortals{size: 3, restartAfter: 200 * time.Millisecond}, func(t *testing.T, m *mortals) {
-		var all []leader.InstanceRef
+		var all []api.InstanceRef
 		for i := range 200 {
 			all = append(all, m.insistOnStart(fmt.Sprint(i), "slow"))
 			if m.supervise(200 * time.Millisecond); i%8 == 0 {

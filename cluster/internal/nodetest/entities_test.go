@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -110,21 +110,21 @@ func bindEntities(r *reprise.Registry, all bool) {
 	}
 }
 
-func entityRef(id history.InstanceID) leader.InstanceRef {
-	return leader.InstanceRef{Hub: "default", ID: id}
+func entityRef(id history.InstanceID) api.InstanceRef {
+	return api.InstanceRef{Hub: "default", ID: id}
 }
 
 // requestNow is the identity of a request that is sent for the first time.
-func requestNow(id ...any) leader.RequestIdentity {
-	return leader.RequestIdentity{ID: fmt.Sprint(id...), Sent: time.Now()}
+func requestNow(id ...any) api.RequestIdentity {
+	return api.RequestIdentity{ID: fmt.Sprint(id...), Sent: time.Now()}
 }
 
 // signal signals an entity by way of one of the nodes that run.
-func (w *testCluster) signal(by *testNode, e history.InstanceID, operation string, input any, request leader.RequestIdentity) {
+func (w *testCluster) signal(by *testNode, e history.InstanceID, operation string, input any, request api.RequestIdentity) {
 	w.t.Helper()
 	data, err := json.Marshal(input)
 	if err == nil {
-		err = by.Signal(w.within(time.Minute), leader.SignalRequest{
+		err = by.Signal(w.within(time.Minute), api.SignalRequest{
 			Entity: entityRef(e), Operation: operation, Input: data, Identity: request,
 		})
 	}
@@ -134,12 +134,12 @@ func (w *testCluster) signal(by *testNode, e history.InstanceID, operation strin
 }
 
 // settled waits until an entity has a state like that, and nothing to do.
-func (w *testCluster) settled(by *testNode, id history.InstanceID, ok func(leader.Entity) bool) leader.Entity {
+func (w *testCluster) settled(by *testNode, id history.InstanceID, ok func(api.Entity) bool) api.Entity {
 	w.t.Helper()
-	var e leader.Entity
+	var e api.Entity
 	var err error
 	for ctx := w.within(time.Minute); ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-		if e, err = by.Entity(ctx, leader.EntityStatusRequest{Entity: entityRef(id), State: true}); err == nil && ok(e) {
+		if e, err = by.Entity(ctx, api.EntityStatusRequest{Entity: entityRef(id), State: true}); err == nil && ok(e) {
 			return e
 		}
 	}
@@ -147,8 +147,8 @@ func (w *testCluster) settled(by *testNode, id history.InstanceID, ok func(leade
 	return e
 }
 
-func hasState(text string) func(leader.Entity) bool {
-	return func(e leader.Entity) bool { return string(e.State) == text && e.Backlog == 0 }
+func hasState(text string) func(api.Entity) bool {
+	return func(e api.Entity) bool { return string(e.State) == text && e.Backlog == 0 }
 }
 
 // Every signal of a client with a request ID, every call of an orchestration and every
@@ -188,7 +188,7 @@ func TestEntitiesThroughCrashes(t *testing.T) {
 		wg.Wait()
 		for key := range keys {
 			id := history.InstanceID(fmt.Sprint("count", key))
-			got, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: entityRef(id), Ended: true, Payloads: true})
+			got, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: entityRef(id), Ended: true, Payloads: true})
 			if err != nil || got.Status != history.Completed {
 				t.Errorf("%s is %v, %v, %+v", id, got.Status, err, got.Failure)
 			}
@@ -231,7 +231,7 @@ func TestBankThroughACrash(t *testing.T) {
 				w.crash("b")
 			case 40:
 				// It is in its section, or waits for it; that must not matter.
-				if err := w.nodes["c"].Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: entityRef("h")}); err != nil {
+				if err := w.nodes["c"].Terminate(w.within(time.Minute), api.TerminateRequest{Instance: entityRef("h")}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -243,7 +243,7 @@ func TestBankThroughACrash(t *testing.T) {
 		}
 		refused := 0
 		for _, id := range started {
-			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), leader.WaitRequest{Instance: entityRef(id), Ended: true, Payloads: true})
+			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), api.WaitRequest{Instance: entityRef(id), Ended: true, Payloads: true})
 			switch {
 			case err != nil:
 				t.Errorf("%s: %v, %v waits for %v", id, err, got.Status, got.Waiting)
@@ -261,7 +261,7 @@ func TestBankThroughACrash(t *testing.T) {
 		}
 		sum := 0
 		for i := range accounts {
-			e := w.settled(w.nodes["c"], accountOf(i).ID(), func(e leader.Entity) bool { return e.LockedBy == "" && e.Backlog == 0 })
+			e := w.settled(w.nodes["c"], accountOf(i).ID(), func(e api.Entity) bool { return e.LockedBy == "" && e.Backlog == 0 })
 			var n int
 			if err := json.Unmarshal(e.State, &n); err != nil {
 				t.Error(err)
@@ -293,13 +293,13 @@ func TestEntityOfOneNode(t *testing.T) {
 		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("take", "none", "")); err != nil {
 			t.Fatal(err)
 		}
-		in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: entityRef("none"), Ended: true, Payloads: true})
+		in, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: entityRef("none"), Ended: true, Payloads: true})
 		if err != nil || in.Failure == nil || in.Failure.Message != "nothing to note" {
 			t.Errorf("a failure is %+v, %v", in.Failure, err)
 		}
 		w.crash("c")
 		w.signal(w.nodes["a"], scarce.Key("s").ID(), "note", "later", requestNow("later"))
-		e, err := w.nodes["b"].Entity(w.within(time.Minute), leader.EntityStatusRequest{Entity: entityRef(scarce.Key("s").ID()), State: true})
+		e, err := w.nodes["b"].Entity(w.within(time.Minute), api.EntityStatusRequest{Entity: entityRef(scarce.Key("s").ID()), State: true})
 		if err != nil || string(e.State) != `["n0","n1","n2","n3"]` || e.Backlog != 1 {
 			t.Errorf("while nobody binds it: %+v with state %s, %v", e, e.State, err)
 		}
@@ -352,7 +352,7 @@ func TestListEntities(t *testing.T) {
 				t.Errorf("limit %d: %d entities in %d pages", limit, len(found), pages)
 			}
 		}
-		if _, err := w.nodes["a"].Entities(w.within(time.Minute), cluster.EntitiesQuery{Hub: "default", Token: "?"}); !errors.Is(err, leader.ErrInvalid) {
+		if _, err := w.nodes["a"].Entities(w.within(time.Minute), cluster.EntitiesQuery{Hub: "default", Token: "?"}); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("a token that is none: %v", err)
 		}
 		if list, err := w.nodes["a"].Entities(w.within(time.Minute), cluster.EntitiesQuery{Hub: "other"}); err != nil || len(list.Entities) != 0 {

@@ -13,15 +13,15 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func callOfAccount(n int, by string) leader.CallRequest {
-	return leader.CallRequest{Entity: entityRef(accountOf(n).ID()), Operation: "change", Input: history.Payload(by)}
+func callOfAccount(n int, by string) api.CallRequest {
+	return api.CallRequest{Entity: entityRef(accountOf(n).ID()), Operation: "change", Input: history.Payload(by)}
 }
 
 // failedSignals returns the first page.
@@ -79,7 +79,7 @@ func TestCallsAndFailedSignalsThroughCrashes(t *testing.T) {
 		if err != nil || len(list.Signals) != each {
 			t.Fatalf("%d are listed for one account: %v", len(list.Signals), err)
 		}
-		if err := by.DismissFailedSignals(w.within(time.Minute), leader.DismissRequest{Entity: entityRef(accountOf(1).ID()), Until: list.Signals[0].Time}); err != nil {
+		if err := by.DismissFailedSignals(w.within(time.Minute), api.DismissRequest{Entity: entityRef(accountOf(1).ID()), Until: list.Signals[0].Time}); err != nil {
 			t.Fatal(err)
 		}
 		w.start("c", 3)
@@ -109,12 +109,12 @@ func TestFailedSignalsAreRestoredAndDeletedWithTheirHub(t *testing.T) {
 		}
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			r, err := n.CallEntity(w.within(time.Minute), leader.CallRequest{Entity: entityRef("@unbound@1"), Operation: "any"})
+			r, err := n.CallEntity(w.within(time.Minute), api.CallRequest{Entity: entityRef("@unbound@1"), Operation: "any"})
 			if err != nil || r.Failure == nil || !strings.Contains(r.Failure.Message, "task hub was deleted") {
 				t.Errorf("the waiting call ends with %+v, %v", r.Failure, err)
 			}
 		})
-		w.settled(n, "@unbound@1", func(e leader.Entity) bool { return e.Backlog == 1 })
+		w.settled(n, "@unbound@1", func(e api.Entity) bool { return e.Backlog == 1 })
 		if err := n.EmptyTaskHub(w.within(time.Minute), "default"); err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +139,7 @@ func TestCallsAndFailedSignalsOnWorkers(t *testing.T) {
 		}}})
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			if r, err := by.CallEntity(w.within(time.Minute), leader.CallRequest{Entity: entityRef("@box@a"), Operation: "get"}); err != nil || string(r.Result) != "5" {
+			if r, err := by.CallEntity(w.within(time.Minute), api.CallRequest{Entity: entityRef("@box@a"), Operation: "get"}); err != nil || string(r.Result) != "5" {
 				t.Errorf("the call returns %s, %v", r.Result, err)
 			}
 		})

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -104,7 +104,7 @@ func TestEntityFollowsThroughCrashes(t *testing.T) {
 				w.crash("c")
 			}
 		}
-		ends := func(e leader.Entity) (got map[history.InstanceID][]string) {
+		ends := func(e api.Entity) (got map[history.InstanceID][]string) {
 			_ = json.Unmarshal(e.State, &got) // an entity without a state was told nothing
 			return got
 		}
@@ -121,16 +121,16 @@ func TestEntityFollowsThroughCrashes(t *testing.T) {
 				}
 				want[history.InstanceID(fmt.Sprint("job", n))] = []string{end}
 			}
-			w.settled(w.nodes["a"], boss, func(e leader.Entity) bool { return len(ends(e)) == each && e.Backlog == 0 })
+			w.settled(w.nodes["a"], boss, func(e api.Entity) bool { return len(ends(e)) == each && e.Backlog == 0 })
 			// An ID is in use, so nothing starts.
 			first := history.InstanceID(fmt.Sprint("job", i*each))
 			w.signal(w.nodes["a"], boss, "employ", shift{i * each, 1}, requestNow("again", i))
 			want[first] = append(want[first], "Exists")
-			e := w.settled(w.nodes["a"], boss, func(e leader.Entity) bool { return len(ends(e)[first]) > 1 && e.Backlog == 0 })
+			e := w.settled(w.nodes["a"], boss, func(e api.Entity) bool { return len(ends(e)[first]) > 1 && e.Backlog == 0 })
 			if got := ends(e); !maps.EqualFunc(got, want, slices.Equal) {
 				t.Errorf("%s was told %v, want %v", boss, got, want)
 			}
-			got, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef(first)})
+			got, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: entityRef(first)})
 			if err != nil || got.Parent == nil || got.Parent.Instance != boss {
 				t.Errorf("the parent of %s is %+v, %v", first, got.Parent, err)
 			}

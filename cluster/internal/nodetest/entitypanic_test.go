@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -33,7 +33,7 @@ func bindMoneybox(w *testCluster, programs map[string]string) {
 	}
 }
 
-func hasPanicked(e leader.Entity) bool {
+func hasPanicked(e api.Entity) bool {
 	return slices.ContainsFunc(e.Causes, history.Cause.MayLetFail)
 }
 
@@ -52,15 +52,15 @@ func TestEntitiesThatPanicContinueOnARepairedNode(t *testing.T) {
 		for i := range 12 {
 			ids = append(ids, moneybox.Key(fmt.Sprint(i)).ID())
 			for _, cents := range []int{1, 2, 4} {
-				w.signal(n, ids[i], "fill", cents, leader.RequestIdentity{})
+				w.signal(n, ids[i], "fill", cents, api.RequestIdentity{})
 			}
 			w.settled(n, ids[i], hasPanicked)
 		}
 		restart("n2")
-		if err := n.LetFail(w.within(time.Minute), leader.LetFailRequest{Instance: entityRef(ids[0])}); err != nil {
+		if err := n.LetFail(w.within(time.Minute), api.LetFailRequest{Instance: entityRef(ids[0])}); err != nil {
 			t.Fatal(err)
 		}
-		w.settled(n, ids[0], func(e leader.Entity) bool { return hasPanicked(e) && e.Backlog == 2 })
+		w.settled(n, ids[0], func(e api.Entity) bool { return hasPanicked(e) && e.Backlog == 2 })
 
 		programs["n3"] = "repaired"
 		restart("n3")
@@ -79,7 +79,7 @@ func TestPanicFailsItsOperationUntilTheUpgrade(t *testing.T) {
 		bindMoneybox(w, nil)
 		w.threeOlder()
 		a, id := w.nodes["a"], moneybox.Key("1").ID()
-		w.signal(a, id, "fill", 1, leader.RequestIdentity{})
+		w.signal(a, id, "fill", 1, api.RequestIdentity{})
 		w.until("the signal has failed", func() bool { return len(w.failedSignals(a)) == 1 })
 	})
 }

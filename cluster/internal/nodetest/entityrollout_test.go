@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The releases of a service with the entity "diary". Its state lists the operations that it has run.
@@ -150,7 +150,7 @@ func (d *diaries) send(id history.InstanceID, lines ...string) {
 func (d *diaries) has(id history.InstanceID, waiting int, lines ...string) (state diaryV2) {
 	d.t.Helper()
 	time.Sleep(2 * time.Second) // of simulated time, in which all that can run has run
-	e, err := d.nodes["a"].Entity(d.within(time.Minute), leader.EntityStatusRequest{Entity: entityRef(id), State: true})
+	e, err := d.nodes["a"].Entity(d.within(time.Minute), api.EntityStatusRequest{Entity: entityRef(id), State: true})
 	if err == nil && e.Exists {
 		err = json.Unmarshal(e.State, &state)
 	}
@@ -256,7 +256,7 @@ func TestUnboundOperationsFailAfterOneWait(t *testing.T) {
 		if err != nil || e.FailedCount != 101 || e.Parked != "" || e.Failed[0].Operation != "wirte" || string(e.Failed[0].Input) != "100" {
 			t.Errorf("failed signals: %+v, %v", e, err)
 		}
-		in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: call.Instance, Payloads: true})
+		in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: call.Instance, Payloads: true})
 		if err != nil || string(in.Output) != `["false true","true false"]` {
 			t.Errorf("the caller is %v with %s, %v", in.Status, in.Output, err)
 		}
@@ -292,7 +292,7 @@ func TestUndecodableStateParksTheEntity(t *testing.T) {
 		if p, err := w.nodes["b"].Preview(w.within(time.Minute), entityRef(purged), history.Change{Action: history.Purge}); err != nil || p.Refusal != "" || len(p.Consequences) != 2 {
 			t.Errorf("the preview of a purge that deletes the state is %+v, %v", p, err)
 		}
-		if n, err := w.nodes["b"].Purge(w.within(time.Minute), leader.PurgeRequest{Instance: entityRef(purged), Identity: requestNow("purge")}, false); n != 1 || err != nil {
+		if n, err := w.nodes["b"].Purge(w.within(time.Minute), api.PurgeRequest{Instance: entityRef(purged), Identity: requestNow("purge")}, false); n != 1 || err != nil {
 			t.Errorf("purged %d, %v", n, err)
 		}
 		d.has(purged, 0)

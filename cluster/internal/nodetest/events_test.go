@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Events of a sender that waits for each answer arrive once and in order, through the
@@ -33,15 +33,15 @@ func TestEventsThroughCrashes(t *testing.T) {
 			if i == 45 || i == 75 {
 				w.start(map[int]string{45: "b", 75: "c"}[i], 3)
 			}
-			raise := leader.RaiseRequest{
+			raise := api.RaiseRequest{
 				Instance: req.Instance, Name: "Item", Data: history.Payload(fmt.Sprint(i)),
-				Identity: leader.RequestIdentity{ID: fmt.Sprint("e", i), Sent: time.Now()},
+				Identity: api.RequestIdentity{ID: fmt.Sprint("e", i), Sent: time.Now()},
 			}
 			if err := w.nodes["a"].Raise(w.within(time.Minute), raise); err != nil {
 				t.Fatalf("raise %d: %v", i, err)
 			}
 		}
-		got, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
+		got, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
 		var items []int
 		if err == nil {
 			err = json.Unmarshal(got.Output, &items)

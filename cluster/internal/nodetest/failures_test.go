@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -55,8 +55,8 @@ func TestFailuresOfAllPartitions(t *testing.T) {
 		const count = 20
 		await := func() {
 			for i := range count {
-				ref := leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("s", i))}
-				if _, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil {
+				ref := api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("s", i))}
+				if _, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -91,7 +91,7 @@ func TestFailuresOfAllPartitions(t *testing.T) {
 			}
 		}
 		unfit := cluster.InstancesQuery{Hub: "default", Filter: history.Filter{Failure: "box", Status: []history.Status{history.Completed}}}
-		if _, err := w.nodes["a"].Instances(w.within(time.Minute), unfit); !errors.Is(err, leader.ErrInvalid) {
+		if _, err := w.nodes["a"].Instances(w.within(time.Minute), unfit); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("completed ones with a failure: %v", err)
 		}
 
@@ -101,12 +101,12 @@ func TestFailuresOfAllPartitions(t *testing.T) {
 		time.Sleep(time.Second) // of the bubble's time: the job changes instances that were created before it
 		_, err = w.nodes["a"].StartJob(w.within(time.Minute), manage.JobRequest{
 			ID: "again", Execution: "x-again", Hub: "default", Filter: boxes, Change: history.Change{Action: history.Rewind, Reason: "boxes have come"},
-			Identity: leader.RequestIdentity{ID: "again", Sent: time.Now()},
+			Identity: api.RequestIdentity{ID: "again", Sent: time.Now()},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: "again"}, Ended: true}); err != nil {
+		if _, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: "again"}, Ended: true}); err != nil {
 			t.Fatal(err)
 		}
 		await()

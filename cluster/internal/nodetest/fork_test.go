@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -62,8 +62,8 @@ func TestForkThroughACrash(t *testing.T) {
 			t.Fatal(err)
 		}
 		idsOf := func(id string) []string {
-			ref := leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)}
-			in, err := a.Wait(c.within(3*time.Hour), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+			ref := api.InstanceRef{Hub: "default", ID: history.InstanceID(id)}
+			in, err := a.Wait(c.within(3*time.Hour), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 			if err != nil || in.Status != history.Completed {
 				t.Fatalf("%s is %v, parked %q, failure %+v: %v", id, in.Status, in.Parked, in.Failure, err)
 			}
@@ -76,8 +76,8 @@ func TestForkThroughACrash(t *testing.T) {
 		first := idsOf("original")
 		fork := func(id string, event int64) (int64, error) {
 			return a.Fork(c.within(time.Minute), cluster.ForkRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: "original"}, Undone: allowRepeats, Event: event, As: history.InstanceID(id),
-				Execution: history.ExecutionID(fmt.Sprintf("%032x", id)), Identity: leader.RequestIdentity{ID: "fork " + id, Sent: time.Now()},
+				Instance: api.InstanceRef{Hub: "default", ID: "original"}, Undone: allowRepeats, Event: event, As: history.InstanceID(id),
+				Execution: history.ExecutionID(fmt.Sprintf("%032x", id)), Identity: api.RequestIdentity{ID: "fork " + id, Sent: time.Now()},
 			})
 		}
 		const forks, sleeps = 13, 13 // event 13 decides the timer, and event 14 begins the next episode
@@ -105,12 +105,12 @@ func TestForkThroughACrash(t *testing.T) {
 				seen[id] = true
 			}
 		}
-		for event, want := range map[int64]error{0: leader.ErrInvalid, 2: leader.ErrNotForkable, 1000: leader.ErrInvalid} {
+		for event, want := range map[int64]error{0: api.ErrInvalid, 2: api.ErrNotForkable, 1000: api.ErrInvalid} {
 			if _, err := fork("none", event); !errors.Is(err, want) {
 				t.Errorf("fork at event %d: %v, want %v", event, err, want)
 			}
 		}
-		if _, err := fork("original", sleeps); !errors.Is(err, leader.ErrExists) {
+		if _, err := fork("original", sleeps); !errors.Is(err, api.ErrExists) {
 			t.Errorf("a fork with the ID of the original: %v", err)
 		}
 	})
@@ -126,15 +126,15 @@ func TestForkRepeatedAfterPurge(t *testing.T) {
 		if _, err := a.StartInstance(c.within(time.Minute), original); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.Wait(c.within(3*time.Hour), leader.WaitRequest{Instance: original.Instance, Ended: true}); err != nil {
+		if _, err := a.Wait(c.within(3*time.Hour), api.WaitRequest{Instance: original.Instance, Ended: true}); err != nil {
 			t.Fatal(err)
 		}
 		const sleeps = 12
-		req := cluster.ForkRequest{Instance: original.Instance, Undone: allowRepeats, Event: sleeps, As: "fork", Execution: "f", Identity: leader.RequestIdentity{ID: "r", Sent: time.Now()}}
+		req := cluster.ForkRequest{Instance: original.Instance, Undone: allowRepeats, Event: sleeps, As: "fork", Execution: "f", Identity: api.RequestIdentity{ID: "r", Sent: time.Now()}}
 		if _, err := a.Fork(c.within(time.Minute), req); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.Purge(c.within(time.Minute), leader.PurgeRequest{Instance: original.Instance}, false); err != nil {
+		if _, err := a.Purge(c.within(time.Minute), api.PurgeRequest{Instance: original.Instance}, false); err != nil {
 			t.Fatal(err)
 		}
 		req.Execution = "f2"
@@ -142,7 +142,7 @@ func TestForkRepeatedAfterPurge(t *testing.T) {
 			t.Errorf("the same request again: event %d, %v", event, err)
 		}
 		req.As, req.Identity.ID = "other", "r2"
-		if _, err := a.Fork(c.within(time.Minute), req); !errors.Is(err, leader.ErrNotFound) {
+		if _, err := a.Fork(c.within(time.Minute), req); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("another request: %v", err)
 		}
 	})
@@ -155,9 +155,9 @@ func TestPurgeFork(t *testing.T) {
 		c.bind = bindHouse
 		a := c.start("a", 1)
 		c.ready()
-		ref := func(id history.InstanceID) leader.InstanceRef { return leader.InstanceRef{Hub: "default", ID: id} }
+		ref := func(id history.InstanceID) api.InstanceRef { return api.InstanceRef{Hub: "default", ID: id} }
 		wait := func(id history.InstanceID) {
-			if _, err := a.Wait(c.within(3*time.Hour), leader.WaitRequest{Instance: ref(id), Ended: true}); err != nil {
+			if _, err := a.Wait(c.within(3*time.Hour), api.WaitRequest{Instance: ref(id), Ended: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -178,7 +178,7 @@ func TestPurgeFork(t *testing.T) {
 			id   history.InstanceID
 			size int64
 		}{{"second", 4}, {"fork", 5}, {"original", 5}} {
-			if purged, err := a.Purge(c.within(time.Minute), leader.PurgeRequest{Instance: ref(tree.id)}, true); err != nil || purged != tree.size {
+			if purged, err := a.Purge(c.within(time.Minute), api.PurgeRequest{Instance: ref(tree.id)}, true); err != nil || purged != tree.size {
 				t.Errorf("%s: %d purged, want %d: %v", tree.id, purged, tree.size, err)
 			}
 		}

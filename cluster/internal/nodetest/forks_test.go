@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
@@ -73,12 +74,12 @@ func TestForkBomb(t *testing.T) {
 			}
 		}
 		before := forks()
-		var trees []leader.InstanceRef
+		var trees []api.InstanceRef
 		for i := range 2 {
 			trees = append(trees, w.launch(a, startOf("tree", fmt.Sprint("t", i), branch{Width: 2, Depth: 2})))
 		}
 		for _, ref := range trees {
-			in, err := w.nodes["b"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+			in, err := w.nodes["b"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 			if err != nil || in.Status != history.Completed || string(in.Output) != "4" {
 				t.Errorf("%s beside the bomb: %v %s %s", ref.ID, err, in.Status, in.Output)
 			}

@@ -84,11 +84,11 @@ func freezeBetweenSteps(w *testCluster, n *testNode, ran *ledger, release chan<-
 func refusesChanges(w *testCluster, n *testNode) {
 	w.t.Helper()
 	for i := range 20 {
-		if _, err := n.StartInstance(w.within(time.Minute), startOf("chain", fmt.Sprint("refused-", i), 1)); !errors.Is(err, leader.ErrFrozen) {
+		if _, err := n.StartInstance(w.within(time.Minute), startOf("chain", fmt.Sprint("refused-", i), 1)); !errors.Is(err, api.ErrFrozen) {
 			w.t.Fatalf("a start: %v", err)
 		}
 	}
-	if err := n.SetTaskHub(w.within(time.Minute), "other", &history.HubSettings{}); !errors.Is(err, leader.ErrFrozen) {
+	if err := n.SetTaskHub(w.within(time.Minute), "other", &history.HubSettings{}); !errors.Is(err, api.ErrFrozen) {
 		w.t.Errorf("a change of settings: %v", err)
 	}
 	if p, err := n.Preview(w.within(time.Minute), refOf("plain"), history.Change{Action: history.Terminate}); err != nil || !strings.Contains(p.Refusal, "frozen") {
@@ -137,7 +137,7 @@ func TestFreezeLastsUntilTheThaw(t *testing.T) {
 				if err != nil || !strings.Contains(strings.Join(a.Sentences, " "), "the cluster's freeze") || !slices.Contains(a.Advice[0].Command, "thaw") {
 					t.Errorf("why: %+v, %v", a, err)
 				}
-				if _, err := n.Query(w.within(time.Minute), leader.QueryRequest{Instance: refOf("timer"), Name: "any"}); !errors.Is(err, leader.ErrFrozen) {
+				if _, err := n.Query(w.within(time.Minute), api.QueryRequest{Instance: refOf("timer"), Name: "any"}); !errors.Is(err, api.ErrFrozen) {
 					t.Errorf("a query: %v", err)
 				}
 				if len(ran.read()) != len(twoStepWays) {
@@ -201,7 +201,7 @@ func TestRestoreOfAFrozenCluster(t *testing.T) {
 				}
 				backup, _, _ = w.backUp(n)
 				n = w.redeal(backup, cluster.RestoreConfig{Partitions: 4, Resume: true, StillFrozen: true})
-				if _, err := n.StartInstance(w.within(time.Minute), late); !errors.Is(err, leader.ErrRequestExpired) {
+				if _, err := n.StartInstance(w.within(time.Minute), late); !errors.Is(err, api.ErrRequestExpired) {
 					t.Errorf("a request from before an ordinary restore: %v", err)
 				}
 			})
@@ -251,7 +251,7 @@ func TestTokenOutlivesAFreeze(t *testing.T) {
 				pass(5 * time.Second)
 				token, err := history.ParseAttemptToken(tokens.read()[0])
 				if err == nil {
-					err = n.CompleteActivity(w.within(time.Minute), leader.CompleteRequest{Token: token, Result: history.Payload(`"done"`)})
+					err = n.CompleteActivity(w.within(time.Minute), api.CompleteRequest{Token: token, Result: history.Payload(`"done"`)})
 				}
 				if in := w.end("a", refOf("completed")); err != nil || string(in.Output) != `"done"` {
 					t.Errorf("the output is %s: %v", in.Output, err)

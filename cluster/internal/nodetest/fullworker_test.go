@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // steadyWorker connects a worker that ends each run in one step. It returns a function that lists the steps so far.
@@ -46,7 +46,7 @@ func steadyWorker(w *testCluster, node string, limit int, step time.Duration) fu
 }
 
 // submitMany starts 200 runs a second. Their IDs have another order.
-func (w *testCluster) submitMany(name string, n int) (refs []leader.InstanceRef) {
+func (w *testCluster) submitMany(name string, n int) (refs []api.InstanceRef) {
 	var starts sync.WaitGroup
 	ctx := w.within(time.Minute)
 	for i := range n {
@@ -64,12 +64,12 @@ func (w *testCluster) submitMany(name string, n int) (refs []leader.InstanceRef)
 }
 
 // creations waits until all runs have completed, and returns when their leaders got them.
-func creations(w *testCluster, within time.Duration, refs []leader.InstanceRef) []time.Time {
+func creations(w *testCluster, within time.Duration, refs []api.InstanceRef) []time.Time {
 	var waits sync.WaitGroup
 	ctx, created := w.within(within), make([]time.Time, len(refs))
 	for i, ref := range refs {
 		waits.Go(func() {
-			in, err := w.nodes["n1"].Wait(ctx, leader.WaitRequest{Instance: ref, Ended: true})
+			in, err := w.nodes["n1"].Wait(ctx, api.WaitRequest{Instance: ref, Ended: true})
 			if created[i] = in.Created; err != nil || in.Status != history.Completed {
 				w.t.Errorf("%s is %v, %v", ref.ID, in.Status, err)
 			}
@@ -194,7 +194,7 @@ func TestBacklogOutlivesTheNodeOfItsWorker(t *testing.T) {
 }
 
 // allNeedPerson checks the first cause of some runs, on all nodes.
-func allNeedPerson(w *testCluster, want bool, refs []leader.InstanceRef) {
+func allNeedPerson(w *testCluster, want bool, refs []api.InstanceRef) {
 	w.t.Helper()
 	for name, n := range w.nodes {
 		for _, ref := range refs {
@@ -277,7 +277,7 @@ func TestBacklogOfASlowWorkerNeedsNobody(t *testing.T) {
 func TestMisspeltNameGetsAnOffer(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		ref := w.submit(startOf("raer", "a", 0))
-		var in leader.Instance
+		var in api.Instance
 		w.until("it is parked", func() bool { in = w.status(w.nodes["n1"], ref); return in.Parked != "" })
 		const want = `no running node or worker has code named "raer" (did you mean "rare"?)`
 		if c := in.Causes[0]; in.Parked != want || c.Code != "unknown-name" || c.Subject != "raer" || !c.NeedsPerson {

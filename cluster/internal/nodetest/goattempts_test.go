@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // burst is the input of the orchestration "bursts", which starts Count attempts of an activity at once, and returns
@@ -167,19 +167,19 @@ func (c *burstCluster) join(name, node string, slots int, change ...func(*gowork
 }
 
 // send starts an instance whose partition a node leads.
-func (c *burstCluster) send(node string, e burst) leader.InstanceRef {
+func (c *burstCluster) send(node string, e burst) api.InstanceRef {
 	c.t.Helper()
 	c.instances++
 	return c.launch(c.nodes[node], startOf("bursts", c.idLedBy(node, fmt.Sprint("e", c.instances, "-")), e))
 }
 
 // sendToAll starts an instance on each node.
-func (c *burstCluster) sendToAll(e burst) []leader.InstanceRef {
-	return []leader.InstanceRef{c.send("a", e), c.send("b", e), c.send("c", e)}
+func (c *burstCluster) sendToAll(e burst) []api.InstanceRef {
+	return []api.InstanceRef{c.send("a", e), c.send("b", e), c.send("c", e)}
 }
 
 // outcomes waits for instances, and adds their outputs.
-func (c *burstCluster) outcomes(refs ...leader.InstanceRef) map[string]int {
+func (c *burstCluster) outcomes(refs ...api.InstanceRef) map[string]int {
 	c.t.Helper()
 	sum := make(map[string]int)
 	for _, ref := range refs {
@@ -194,7 +194,7 @@ func (c *burstCluster) outcomes(refs ...leader.InstanceRef) map[string]int {
 	return sum
 }
 
-func (c *burstCluster) wantOutcomes(want map[string]int, refs ...leader.InstanceRef) {
+func (c *burstCluster) wantOutcomes(want map[string]int, refs ...api.InstanceRef) {
 	c.t.Helper()
 	if got := c.outcomes(refs...); !maps.Equal(got, want) {
 		c.t.Errorf("got %v, want %v", got, want)
@@ -202,7 +202,7 @@ func (c *burstCluster) wantOutcomes(want map[string]int, refs ...leader.Instance
 }
 
 // waitsAs waits until an activity of an instance has a state, and a reason that contains a text.
-func (c *burstCluster) waitsAs(ref leader.InstanceRef, state history.CauseState, text string) {
+func (c *burstCluster) waitsAs(ref api.InstanceRef, state history.CauseState, text string) {
 	c.t.Helper()
 	c.until(fmt.Sprintf("%s waits as %s with %q", ref.ID, state, text), func() bool {
 		return slices.ContainsFunc(c.status(c.nodes["a"], ref).Causes, func(cause history.Cause) bool {
@@ -331,7 +331,7 @@ func TestPriorityOnAGoWorker(t *testing.T) {
 }
 
 // idBeside returns another ID in the partition of an instance.
-func (c *burstCluster) idBeside(ref leader.InstanceRef) string {
+func (c *burstCluster) idBeside(ref api.InstanceRef) string {
 	partitionOf := c.nodes["a"].Layouts.PartitionOf
 	for i := 0; ; i++ {
 		if id := history.InstanceID(fmt.Sprint("beside", i)); partitionOf(history.SlotOf(ref.Hub, id)) == partitionOf(history.SlotOf(ref.Hub, ref.ID)) {
@@ -388,7 +388,7 @@ func TestGoWorkerTalksWithItsAttempts(t *testing.T) {
 		progress, text, _ := strings.Cut(<-heard, " ")
 		token, err := history.ParseAttemptToken(text)
 		if err == nil {
-			err = a.CompleteActivity(w.within(time.Minute), leader.CompleteRequest{Token: token, Result: history.Payload("7")})
+			err = a.CompleteActivity(w.within(time.Minute), api.CompleteRequest{Token: token, Result: history.Payload("7")})
 		}
 		if in := w.end("a", ref); err != nil || progress != "50" || string(in.Output) != "7" {
 			t.Errorf("went on from %s, and ended with %s: %v", progress, in.Output, err)
@@ -396,7 +396,7 @@ func TestGoWorkerTalksWithItsAttempts(t *testing.T) {
 
 		ref = w.launch(a, startOf("listens", w.idLedBy("a", "cancel"), true))
 		<-heard
-		if err := a.Cancel(w.within(time.Minute), leader.CancelRequest{Instance: ref, Reason: "the customer left"}); err != nil {
+		if err := a.Cancel(w.within(time.Minute), api.CancelRequest{Instance: ref, Reason: "the customer left"}); err != nil {
 			t.Fatal(err)
 		}
 		if cause := <-heard; !strings.Contains(cause, "the customer left") {

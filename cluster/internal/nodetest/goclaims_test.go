@@ -14,14 +14,15 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // claimBubble runs a test with three nodes that leave the activities of "bursts" to workers.
@@ -37,7 +38,7 @@ func (g *testGoWorker) dialNext(node *testNode) {
 }
 
 // wantOnce checks the outcomes of instances, and that a function has begun once for each.
-func (c *burstCluster) wantOnce(want map[string]int, refs ...leader.InstanceRef) {
+func (c *burstCluster) wantOnce(want map[string]int, refs ...api.InstanceRef) {
 	c.t.Helper()
 	sum := 0
 	for _, n := range want {
@@ -46,7 +47,7 @@ func (c *burstCluster) wantOnce(want map[string]int, refs ...leader.InstanceRef)
 	c.wantBegun(want, sum, refs...)
 }
 
-func (c *burstCluster) wantBegun(want map[string]int, begun int, refs ...leader.InstanceRef) {
+func (c *burstCluster) wantBegun(want map[string]int, begun int, refs ...api.InstanceRef) {
 	c.t.Helper()
 	got := c.outcomes(refs...)
 	c.counting.Lock()
@@ -57,7 +58,7 @@ func (c *burstCluster) wantBegun(want map[string]int, begun int, refs ...leader.
 }
 
 // longAndOnce starts 12 attempts on the partitions of all nodes. Half of them run at most once.
-func (c *burstCluster) longAndOnce(takes time.Duration) []leader.InstanceRef {
+func (c *burstCluster) longAndOnce(takes time.Duration) []api.InstanceRef {
 	c.t.Helper()
 	e := burst{Activity: "heeds", Count: 2, Takes: takes}
 	refs := c.sendToAll(e)
@@ -352,7 +353,7 @@ func claimAs(ctx context.Context, n *testNode, claims ...workerwire.Claim) (note
 			workerwire.NoteWelcome: func([]byte) error { return nil },
 			workerwire.NoteCancel: workerwire.Handle(func(c workerwire.Cancel) error {
 				notes = append(notes, workerwire.NoteCancel)
-				return workerwire.Send(conn, workerwire.NoteEnded, workerwire.Ended{Result: leader.ActivityResult{Attempt: c.Attempt, Result: history.Payload(`"odd"`)}})
+				return workerwire.Send(conn, workerwire.NoteEnded, workerwire.Ended{Result: contract.ActivityResult{Attempt: c.Attempt, Result: history.Payload(`"odd"`)}})
 			}),
 			workerwire.NoteForget: func([]byte) error { notes = append(notes, workerwire.NoteForget); return nil },
 		}})
@@ -369,13 +370,13 @@ func TestFalseClaimsChangeNothing(t *testing.T) {
 		ref := c.send("a", burst{Activity: "heeds", Count: 1, Takes: 25 * time.Second, Once: true})
 		n := c.nodes["c"]
 		partition, _ := n.Router.PartitionOf(ref)
-		id := leader.AttemptID{Partition: partition, Hub: ref.Hub, Instance: ref.ID, Execution: c.status(n, ref).Execution}
+		id := contract.AttemptID{Partition: partition, Hub: ref.Hub, Instance: ref.ID, Execution: c.status(n, ref).Execution}
 		foreign, future, misplaced := id, id, id
 		foreign.Hub, future.Fence, misplaced.Partition = "other", history.Fence{Epoch: 1 << 60, N: 1}, 1<<20
-		if _, err := claimAs(t.Context(), n, workerwire.Claim{Attempt: foreign, Activity: "heeds"}); !errors.Is(err, leader.ErrInvalid) {
+		if _, err := claimAs(t.Context(), n, workerwire.Claim{Attempt: foreign, Activity: "heeds"}); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("a claim for another task hub ends with: %v", err)
 		}
-		for _, id := range []leader.AttemptID{id, future, misplaced} {
+		for _, id := range []contract.AttemptID{id, future, misplaced} {
 			notes, err := claimAs(t.Context(), n, workerwire.Claim{Attempt: id, Activity: "heeds"})
 			if !slices.Equal(notes, []workerconn.Method{workerwire.NoteCancel, workerwire.NoteForget}) {
 				t.Errorf("the claim of %+v gets %v, and ends with: %v", id, notes, err)
@@ -389,7 +390,7 @@ func TestFalseClaimsChangeNothing(t *testing.T) {
 func (w *testCluster) idInPartition(partition uint32) string {
 	for i := 0; ; i++ {
 		id := fmt.Sprint("p", i)
-		if p, _ := w.nodes["a"].Router.PartitionOf(leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}); p == partition {
+		if p, _ := w.nodes["a"].Router.PartitionOf(api.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}); p == partition {
 			return id
 		}
 	}

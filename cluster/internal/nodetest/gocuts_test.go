@@ -14,11 +14,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // limitedStream ends as a proxy does that allows a request 1 MiB and 10 seconds.
@@ -42,7 +42,7 @@ func (s *limitedStream) Send(m *reprisev1.WorkFrames) error {
 type freight struct{ Result, Items, Output, Progress, Seconds int }
 
 // behindLimits runs a test with a worker behind a [limitedStream]. The early instances are parked before it comes.
-func behindLimits(t *testing.T, test func(w *testCluster, ship func(string) leader.InstanceRef, lifted *atomic.Bool), early ...leader.StartRequest) {
+func behindLimits(t *testing.T, test func(w *testCluster, ship func(string) api.InstanceRef, lifted *atomic.Bool), early ...api.StartRequest) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, name := range []string{"n1", "n2", "n3"} {
 			w.start(name, 3)
@@ -94,15 +94,15 @@ func behindLimits(t *testing.T, test func(w *testCluster, ship func(string) lead
 		})
 		close(made)
 		count := 0
-		test(w, func(input string) leader.InstanceRef {
+		test(w, func(input string) api.InstanceRef {
 			count++
-			ref := leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(fmt.Sprint("ship-", count))}
-			return w.submit(leader.StartRequest{Instance: ref, Execution: "e1", Name: "ship", Input: history.Payload(input)})
+			ref := api.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(fmt.Sprint("ship-", count))}
+			return w.submit(api.StartRequest{Instance: ref, Execution: "e1", Name: "ship", Input: history.Payload(input)})
 		}, &lifted)
 	})
 }
 
-func untilWhySays(w *testCluster, ref leader.InstanceRef, want string) {
+func untilWhySays(w *testCluster, ref api.InstanceRef, want string) {
 	w.t.Helper()
 	w.until("why says "+want, func() bool {
 		a, err := w.nodes["n1"].Why(w.within(time.Minute), ref)
@@ -117,7 +117,7 @@ func TestWorkThatAProxyCutsOffWaitsAlone(t *testing.T) {
 		`{"Seconds":14}`:     `a proxy may limit the time`,
 	} {
 		t.Run(input, func(t *testing.T) {
-			behindLimits(t, func(w *testCluster, ship func(string) leader.InstanceRef, lifted *atomic.Bool) {
+			behindLimits(t, func(w *testCluster, ship func(string) api.InstanceRef, lifted *atomic.Bool) {
 				stuck := ship(input)
 				for range 10 {
 					w.allComplete(5*time.Second, ship(`{"Result":10000}`))
@@ -140,18 +140,18 @@ func TestWorkThatAProxyCutsOffWaitsAlone(t *testing.T) {
 }
 
 func TestTheOverviewNamesTheProxyThatCutsAParkedInstanceOff(t *testing.T) {
-	ref := leader.InstanceRef{Hub: history.DefaultTaskHub, ID: "early"}
-	behindLimits(t, func(w *testCluster, _ func(string) leader.InstanceRef, _ *atomic.Bool) {
+	ref := api.InstanceRef{Hub: history.DefaultTaskHub, ID: "early"}
+	behindLimits(t, func(w *testCluster, _ func(string) api.InstanceRef, _ *atomic.Bool) {
 		w.until("the overview suspects the proxy", func() bool {
 			o, err := w.nodes["n1"].Overview(w.within(time.Minute), ref.Hub)
 			return err == nil && len(o.Troubles) == 1 && o.Troubles[0].NeedsPerson && strings.Contains(o.Troubles[0].Detail, "a proxy may limit the size")
 		})
-	}, leader.StartRequest{Instance: ref, Execution: "e1", Name: "ship", Input: history.Payload(`{"Output":1500000}`)})
+	}, api.StartRequest{Instance: ref, Execution: "e1", Name: "ship", Input: history.Payload(`{"Output":1500000}`)})
 }
 
 func TestWhatFitsThroughAProxyAloneGetsThrough(t *testing.T) {
-	behindLimits(t, func(w *testCluster, ship func(string) leader.InstanceRef, _ *atomic.Bool) {
-		var all []leader.InstanceRef
+	behindLimits(t, func(w *testCluster, ship func(string) api.InstanceRef, _ *atomic.Bool) {
+		var all []api.InstanceRef
 		for range 8 {
 			all = append(all, ship(`{"Result":400000}`), ship(`{"Items":200000}`))
 		}
@@ -160,10 +160,10 @@ func TestWhatFitsThroughAProxyAloneGetsThrough(t *testing.T) {
 }
 
 func TestAResultThatIsCutOffAndUnwantedIsDropped(t *testing.T) {
-	behindLimits(t, func(w *testCluster, ship func(string) leader.InstanceRef, _ *atomic.Bool) {
+	behindLimits(t, func(w *testCluster, ship func(string) api.InstanceRef, _ *atomic.Bool) {
 		ref := ship(`{"Result":1500000}`)
 		untilWhySays(w, ref, "a proxy")
-		if err := w.nodes["n1"].Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}); err != nil {
+		if err := w.nodes["n1"].Terminate(w.within(time.Minute), api.TerminateRequest{Instance: ref}); err != nil {
 			w.t.Fatal(err)
 		}
 		w.until("the result is dropped", func() bool { return strings.Contains(w.logged(), "dropped a result") })
@@ -171,8 +171,8 @@ func TestAResultThatIsCutOffAndUnwantedIsDropped(t *testing.T) {
 }
 
 func TestSavedProgressDoesNotEndEachConnection(t *testing.T) {
-	behindLimits(t, func(w *testCluster, ship func(string) leader.InstanceRef, _ *atomic.Bool) {
-		var all []leader.InstanceRef
+	behindLimits(t, func(w *testCluster, ship func(string) api.InstanceRef, _ *atomic.Bool) {
+		var all []api.InstanceRef
 		for range 20 {
 			all = append(all, ship(`{"Progress":60000,"Seconds":5}`))
 		}

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // course is the input of the orchestration "laps". Each lap is an activity of a second, which gets the result of the
@@ -146,7 +146,7 @@ func (c *lapCluster) stallOnce() {
 }
 
 // begin starts an instance, and returns in the middle of its first lap.
-func (c *lapCluster) begin(prefix string, in course) leader.InstanceRef {
+func (c *lapCluster) begin(prefix string, in course) api.InstanceRef {
 	c.t.Helper()
 	ref := c.launch(c.nodes["a"], startOf("laps", c.idLedBy("a", prefix), in))
 	pass(500 * time.Millisecond)
@@ -154,13 +154,13 @@ func (c *lapCluster) begin(prefix string, in course) leader.InstanceRef {
 }
 
 // finish waits for an instance, and checks that it has seen the times that its history has, each after the end of its lap.
-func (c *lapCluster) finish(ref leader.InstanceRef) (seen []time.Time) {
+func (c *lapCluster) finish(ref api.InstanceRef) (seen []time.Time) {
 	c.t.Helper()
 	in := c.end("b", ref)
 	if err := json.Unmarshal(in.Output, &seen); err != nil {
 		c.t.Fatalf("%s is %v with %+v", ref.ID, in.Status, in.Failure)
 	}
-	page, err := c.nodes["b"].History(c.within(time.Minute), leader.HistoryRequest{Instance: ref})
+	page, err := c.nodes["b"].History(c.within(time.Minute), api.HistoryRequest{Instance: ref})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -203,16 +203,16 @@ func (c *lapCluster) wantBook(want ...string) {
 	}
 }
 
-func (c *lapCluster) suspend(ref leader.InstanceRef) {
+func (c *lapCluster) suspend(ref api.InstanceRef) {
 	c.t.Helper()
-	if err := c.nodes["a"].Suspend(c.within(time.Minute), leader.SuspendRequest{Instance: ref}); err != nil {
+	if err := c.nodes["a"].Suspend(c.within(time.Minute), api.SuspendRequest{Instance: ref}); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-func (c *lapCluster) resume(ref leader.InstanceRef) {
+func (c *lapCluster) resume(ref api.InstanceRef) {
 	c.t.Helper()
-	if err := c.nodes["a"].Resume(c.within(time.Minute), leader.ResumeRequest{Instance: ref}); err != nil {
+	if err := c.nodes["a"].Resume(c.within(time.Minute), api.ResumeRequest{Instance: ref}); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -331,7 +331,7 @@ func TestNewLeaderTakesOnlyTheResult(t *testing.T) {
 // The worker has one slot. So the last attempts begin long after it has dropped their inputs.
 func TestInputIsSentIfTheWorkerHasDroppedIt(t *testing.T) {
 	lapBubble(t, 1, func(t *testing.T, c *lapCluster) {
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		var want []string
 		for i := range 40 {
 			refs = append(refs, c.begin(fmt.Sprint("r", i, "-"), course{Laps: 1, Ballast: 10_000 + i}))
@@ -366,7 +366,7 @@ func TestEarlyEpisodesCountAsTurns(t *testing.T) {
 			return 0, err
 		})
 		w.goWorker("w1", "c", r, func(cfg *goworker.Config) { cfg.Limits[history.OrchestratorWork] = 2 })
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for i := range 20 {
 			refs = append(refs, w.launch(w.nodes["a"], startOf("dash-child", fmt.Sprint("r", i), 0)))
 		}

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // All waits in this file are in the bubble's time.
@@ -143,7 +143,7 @@ func (f *shopFleet) supervise(d time.Duration, copies []*shopCopy) {
 }
 
 // order starts so many orders, and lets them come as far as they can.
-func (f *shopFleet) order(n int, prefix, input string) (refs []leader.InstanceRef) {
+func (f *shopFleet) order(n int, prefix, input string) (refs []api.InstanceRef) {
 	for i := range n {
 		refs = append(refs, f.submit(startOf(shopOrder.Name(), fmt.Sprint(prefix, i), input)))
 	}
@@ -151,24 +151,24 @@ func (f *shopFleet) order(n int, prefix, input string) (refs []leader.InstanceRe
 	return refs
 }
 
-func (f *shopFleet) proceed(refs ...leader.InstanceRef) {
+func (f *shopFleet) proceed(refs ...api.InstanceRef) {
 	f.t.Helper()
 	for _, ref := range refs {
-		if err := f.nodes["n1"].Raise(f.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: proceed.Name()}); err != nil {
+		if err := f.nodes["n1"].Raise(f.within(time.Minute), api.RaiseRequest{Instance: ref, Name: proceed.Name()}); err != nil {
 			f.t.Fatal(err)
 		}
 	}
 	time.Sleep(2 * time.Second) // until they have taken their next steps
 }
 
-func (f *shopFleet) allEndIn(program string, refs ...leader.InstanceRef) {
+func (f *shopFleet) allEndIn(program string, refs ...api.InstanceRef) {
 	f.t.Helper()
 	for _, ref := range refs {
 		f.endsAs(ref, history.Completed, fmt.Sprintf("%q", program))
 	}
 }
 
-func (f *shopFleet) waitsAs(ref leader.InstanceRef, ok func(history.Cause) bool) {
+func (f *shopFleet) waitsAs(ref api.InstanceRef, ok func(history.Cause) bool) {
 	f.t.Helper()
 	if in := f.status(f.nodes["n1"], ref); !slices.ContainsFunc(in.Causes, ok) || in.OnWorker {
 		f.t.Fatalf("%s is %v, on a worker of an SDK: %t, and waits for %q", ref.ID, in.Status, in.OnWorker, in.Waiting)
@@ -181,12 +181,12 @@ func inState(state history.CauseState) func(history.Cause) bool {
 
 func (f *shopFleet) put(operation, item string) {
 	f.t.Helper()
-	f.signal(f.nodes["n1"], shopCart.Key("1").ID(), operation, item, leader.RequestIdentity{})
+	f.signal(f.nodes["n1"], shopCart.Key("1").ID(), operation, item, api.RequestIdentity{})
 }
 
 func (f *shopFleet) cartHas(item string) {
 	f.t.Helper()
-	f.settled(f.nodes["n1"], shopCart.Key("1").ID(), func(e leader.Entity) bool { return string(e.State) == fmt.Sprintf("%q", item) })
+	f.settled(f.nodes["n1"], shopCart.Key("1").ID(), func(e api.Entity) bool { return string(e.State) == fmt.Sprintf("%q", item) })
 }
 
 // withheld returns what a worker withholds after its checks have had time.
@@ -234,7 +234,7 @@ func TestVersionsFindTheirGoWorkers(t *testing.T) {
 		for _, program := range []string{"v1", "v1", "v1", "v2"} {
 			f.add(program, false)
 		}
-		byVersion := make(map[string][]leader.InstanceRef)
+		byVersion := make(map[string][]api.InstanceRef)
 		for i := range 12 {
 			req := startOf(shopOrder.Name(), fmt.Sprint("order-", i), "")
 			req.Version = fmt.Sprint(i%3 + 1)
@@ -337,7 +337,7 @@ func TestCodeThatEndsGoWorkersIsHeld(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				f := newShopFleet(w)
 				copies := []*shopCopy{f.add("deadly", false), f.add("deadly", false)}
-				var culprit []leader.InstanceRef
+				var culprit []api.InstanceRef
 				if input == "deadly operation" {
 					f.put("put", input)
 				} else {
@@ -345,7 +345,7 @@ func TestCodeThatEndsGoWorkersIsHeld(t *testing.T) {
 				}
 				f.supervise(50*time.Second, copies)
 				if culprit == nil {
-					f.settled(f.nodes["n1"], shopCart.Key("1").ID(), func(e leader.Entity) bool { return slices.ContainsFunc(e.Causes, inState(held)) })
+					f.settled(f.nodes["n1"], shopCart.Key("1").ID(), func(e api.Entity) bool { return slices.ContainsFunc(e.Causes, inState(held)) })
 				} else {
 					f.waitsAs(culprit[0], inState(held))
 				}
@@ -389,7 +389,7 @@ func TestKillsOfGoWorkersBlameNobody(t *testing.T) {
 		f := newShopFleet(w)
 		last := f.add("first", false)
 		for round := range 8 {
-			refs := []leader.InstanceRef{f.submit(startOf(shopOrder.Name(), fmt.Sprint("order-", round), "slow"))}
+			refs := []api.InstanceRef{f.submit(startOf(shopOrder.Name(), fmt.Sprint("order-", round), "slow"))}
 			next := f.add("first", false)
 			time.Sleep(100 * time.Millisecond) // so that the kill meets the slow episode
 			last.kill()

@@ -13,13 +13,13 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // scriptedGoWorker is a Go worker that says whatever the test wants.
@@ -176,7 +176,7 @@ func TestBadAnswersOfAGoWorkerHarmOnlyTheirInstances(t *testing.T) {
 		}
 		before := leaderships()
 
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for id := range unrecordable {
 			refs = append(refs, w.submit(startOf("scripted", string(id), nil)))
 		}

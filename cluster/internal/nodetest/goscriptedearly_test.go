@@ -12,12 +12,12 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The output of a scripted run says which episode has ended it.
@@ -82,7 +82,7 @@ func (w *testCluster) refusesBadSides(node string) {
 		}
 	}
 	claimMore := func(s scriptedGoWorker) error {
-		return workerwire.Send(s.Conn, workerwire.NoteClaimMore, []workerwire.Claim{{Attempt: leader.AttemptID{Hub: history.DefaultTaskHub}, Activity: "step"}})
+		return workerwire.Send(s.Conn, workerwire.NoteClaimMore, []workerwire.Claim{{Attempt: contract.AttemptID{Hub: history.DefaultTaskHub}, Activity: "step"}})
 	}
 	isSide := func(s scriptedGoWorker) error { return s.Note(workerwire.NoteSide, nil) }
 	const lacks, onlyMain = "slots that the worker lacks", "only on its main connection"
@@ -108,7 +108,7 @@ func (w *testCluster) refusesBadSides(node string) {
 		}
 		select {
 		case err := <-s.ended:
-			if !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
+			if !errors.Is(err, api.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
 				w.t.Errorf("after %s, the stream ends with %q, want %q", name, err, c.want)
 			}
 		case <-time.After(time.Second):
@@ -161,7 +161,7 @@ func TestBadEarlyEpisodesAndSidesHarmNoOtherWorker(t *testing.T) {
 			} else {
 				events += 3
 			}
-			page, err := a.History(c.within(time.Minute), leader.HistoryRequest{Instance: ref})
+			page, err := a.History(c.within(time.Minute), api.HistoryRequest{Instance: ref})
 			if err != nil || len(page.Events) != events {
 				t.Errorf("%s has %d events, want %d: %v", id, len(page.Events), events, err)
 			}

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/worker"
 )
 
@@ -266,7 +266,7 @@ func TestMemoryHoldsForAllConnectionsTogether(t *testing.T) {
 		g := c.goWorker("w2", "c", c.code(), func(cfg *goworker.Config) { cfg.Memory.Attempts = memory.NewPool(3 << 19) })
 		c.openSide(g, "a")
 		c.openSide(g, "b")
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for i := range 6 {
 			refs = append(refs, c.launch(c.nodes["a"], startOf("laps", c.idLedBy("a", fmt.Sprint("r", i, "-")), course{Laps: 1, Ballast: 1 << 20})))
 		}

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/worker"
 )
 
@@ -83,7 +83,7 @@ func TestGoWorkerIsNotMovedDuringATurn(t *testing.T) {
 		})
 		c.goWorker("w1", "a", r)
 		c.goWorker("w2", "a", r)
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for i := range 4 {
 			refs = append(refs, c.launch(c.nodes["a"], startOf("long-turn", c.idLedBy("a", fmt.Sprint("t", i, "-")), 0)))
 		}

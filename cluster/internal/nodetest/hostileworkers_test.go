@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestHostileWorkerAnswersForOthers(t *testing.T) {
@@ -35,7 +35,7 @@ func TestHostileWorkerAnswersForOthers(t *testing.T) {
 				"another kind":     thief.say(history.EntityWork, it.CompletionToken, nil),
 				"another task hub": stranger.try(it, stolen),
 			} {
-				if !errors.Is(err, leader.ErrInvalid) {
+				if !errors.Is(err, api.ErrInvalid) {
 					t.Errorf("the token of %s: %v", what, err)
 				}
 			}
@@ -60,11 +60,11 @@ func TestHostileWorkerSendsNonsense(t *testing.T) {
 			"in .NET, connect":  {eventAction(1, "@box@a", "op")},
 			"has not entered":   {entityAction(1, &dt.SendEntityMessageAction{EntityMessageType: &dt.SendEntityMessageAction_EntityUnlockSent{}})},
 		} {
-			if err := p.try(p.next(), actions...); !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), want) {
+			if err := p.try(p.next(), actions...); !errors.Is(err, api.ErrInvalid) || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		}
-		if in, err := w.nodes["n2"].Status(t.Context(), leader.StatusRequest{Instance: ref}); err != nil || !strings.Contains(in.Parked, "sent an invalid answer") {
+		if in, err := w.nodes["n2"].Status(t.Context(), api.StatusRequest{Instance: ref}); err != nil || !strings.Contains(in.Parked, "sent an invalid answer") {
 			t.Errorf("parked for %q: %v", in.Parked, err)
 		}
 		p.must(p.say(history.OrchestratorWork, p.next().CompletionToken, &dt.OrchestratorResponse{IsPartial: true, Actions: []*dt.OrchestratorAction{taskAction(1, "half", "")}}))
@@ -81,7 +81,7 @@ func TestHostileWorkerNeverAnswers(t *testing.T) {
 	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		silent := w.puppet("n1", workers.Hello{})
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for i := range 100 {
 			refs = append(refs, w.submit(startOf("script", fmt.Sprint(i), 0)))
 		}

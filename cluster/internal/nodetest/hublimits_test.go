@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // limitHub sets the limits of the task hub "default", and waits until all nodes know them.
@@ -67,7 +67,7 @@ func TestConcurrentActivities(t *testing.T) {
 					}
 					blocked := 0
 					for i := range 3 {
-						in := w.status(w.nodes["b"], leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("l", i))})
+						in := w.status(w.nodes["b"], api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("l", i))})
 						if strings.Contains(fmt.Sprint(in.Waiting), "have used their shares") {
 							blocked++
 						}
@@ -141,7 +141,7 @@ func TestConcurrentActivitiesOfTerminatedInstances(t *testing.T) {
 		ref := w.launch(a, startOf("script", "first", 0))
 		p.decide(p.next(), taskAction(1, "paint", ""))
 		unwanted := p.next()
-		p.must(a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}))
+		p.must(a.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: ref}))
 		w.launch(a, startOf("script", "second", 0))
 		p.decide(p.next(), taskAction(1, "paint", ""))
 		p.getsNothing()
@@ -253,16 +253,16 @@ func TestStoredBytes(t *testing.T) {
 			t.Errorf("4 histories with 20,000 bytes each have %d", size)
 		}
 		w.limitHub(history.HubLimits{StoredBytes: 50_000})
-		var limited *leader.LimitError
+		var limited *api.LimitError
 		if err := start(4); !errors.As(err, &limited) || !strings.Contains(limited.Limit, "stored-bytes") {
 			t.Fatalf("a start above the limit: %v", err)
 		}
 		for i := range 2 {
-			ref := leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}
-			if err := a.Terminate(t.Context(), leader.TerminateRequest{Instance: ref}); err != nil {
+			ref := api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}
+			if err := a.Terminate(t.Context(), api.TerminateRequest{Instance: ref}); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := a.Purge(t.Context(), leader.PurgeRequest{Instance: ref}, false); err != nil {
+			if _, err := a.Purge(t.Context(), api.PurgeRequest{Instance: ref}, false); err != nil {
 				t.Fatal(err)
 			}
 		}

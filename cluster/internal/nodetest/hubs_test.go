@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestHubLimits: a small limit holds exactly, although the instances are in different partitions and the
@@ -43,7 +43,7 @@ func TestHubLimits(t *testing.T) {
 			})
 		}
 		// start starts instances that wait for an event, and returns how many were refused.
-		start := func(prefix string, n int) (refused int, last *leader.LimitError) {
+		start := func(prefix string, n int) (refused int, last *api.LimitError) {
 			t.Helper()
 			for i := range n {
 				_, err := nodes[i%3].StartInstance(t.Context(), startOf("list", fmt.Sprint(prefix, i), collection{Want: 1}))
@@ -66,7 +66,7 @@ func TestHubLimits(t *testing.T) {
 			t.Errorf("a copy: %+v, %v", a, err)
 		}
 		ref := startOf("list", "open-0", nil).Instance
-		if err := nodes[0].Terminate(t.Context(), leader.TerminateRequest{Instance: ref}); err != nil {
+		if err := nodes[0].Terminate(t.Context(), api.TerminateRequest{Instance: ref}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(why.RetryAfter) // as long as the refusal has said
@@ -112,11 +112,11 @@ func TestHubSettingsTogether(t *testing.T) {
 				t.Errorf("%+v, %v; want %+v", got.Settings, err, want)
 			}
 		}
-		if err := a.SetTaskHub(t.Context(), "x", &history.HubSettings{}, "color"); !errors.Is(err, leader.ErrInvalid) {
+		if err := a.SetTaskHub(t.Context(), "x", &history.HubSettings{}, "color"); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("an unknown setting: %v", err)
 		}
 		// This must not drop the other settings: the retention of all other task hubs may be shorter.
-		if err := a.SetTaskHub(t.Context(), "hub-1", nil, history.HubOpenInstances); !errors.Is(err, leader.ErrInvalid) {
+		if err := a.SetTaskHub(t.Context(), "hub-1", nil, history.HubOpenInstances); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("a field without settings: %v", err)
 		}
 	})
@@ -129,8 +129,8 @@ func TestRetention(t *testing.T) {
 	gone := func(w *testCluster, id string) bool {
 		ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 		defer cancel()
-		_, err := w.nodes["a"].Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)}})
-		return errors.Is(err, leader.ErrNotFound)
+		_, err := w.nodes["a"].Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(id)}})
+		return errors.Is(err, api.ErrNotFound)
 	}
 
 	t.Run("new", func(t *testing.T) {
@@ -234,11 +234,11 @@ func TestDeleteTaskHub(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		w.signal(a, "@tally@x", "add", 1, leader.RequestIdentity{})
+		w.signal(a, "@tally@x", "add", 1, api.RequestIdentity{})
 		if err := a.DeleteTaskHub(t.Context(), "default"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.StartInstance(t.Context(), startOf("chain", "late", 1)); !errors.Is(err, leader.ErrHubLimit) {
+		if _, err := a.StartInstance(t.Context(), startOf("chain", "late", 1)); !errors.Is(err, api.ErrHubLimit) {
 			t.Errorf("a start meanwhile: %v", err)
 		}
 		if err := a.SetTaskHub(t.Context(), "default", nil); !errors.Is(err, manage.ErrHubRefused) {

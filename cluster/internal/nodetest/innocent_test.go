@@ -9,15 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // These tests are about the work that runs beside a culprit.
 
-func (s *supervisor) codeIsHeld(ref leader.InstanceRef) bool {
+func (s *supervisor) codeIsHeld(ref api.InstanceRef) bool {
 	return slices.ContainsFunc(s.look(ref).Causes, func(c history.Cause) bool { return c.State == history.CodeEndsProcess })
 }
 
@@ -29,13 +29,13 @@ func TestAtMostOnceAvoidsSuspectedOrchestrators(t *testing.T) {
 				culprit := s.order("bad", 1, errand{Activity: "archive", Local: true, After: time.Second, Takes: 3 * time.Second, Fatal: true})[0]
 				s.passUntil(time.Minute, "the culprit is quarantined", func() bool { return s.codeIsHeld(culprit) })
 				s.pass(5 * time.Second)
-				var payments []leader.InstanceRef
+				var payments []api.InstanceRef
 				for i := range 16 {
 					payments = append(payments, s.order(fmt.Sprint("pay", i, "-"), 2, errand{Activity: "pay", After: time.Duration(i) * time.Second, Takes: 3 * time.Second})...)
 				}
 				s.pass(1100 * time.Millisecond) // so that no payment is between its intent and its node at the death
 				before := s.died()
-				if err := s.nodes["a"].RetryNow(s.within(time.Minute), leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: culprit, TaskID: history.NoID}}); err != nil {
+				if err := s.nodes["a"].RetryNow(s.within(time.Minute), api.RetryNowRequest{Activity: api.PendingActivity{Instance: culprit, TaskID: history.NoID}}); err != nil {
 					t.Fatal(err)
 				}
 				s.passUntil(14*time.Second, "the try ends a process", func() bool { return s.died() > before })

@@ -17,12 +17,12 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/worker"
 )
 
@@ -106,7 +106,7 @@ func (c *issuedCluster) work(ctx context.Context) error {
 }
 
 // running starts a worker, and a job for each number of seconds.
-func (c *issuedCluster) running(seconds ...int) (refs []leader.InstanceRef) {
+func (c *issuedCluster) running(seconds ...int) (refs []api.InstanceRef) {
 	ended := make(chan error, 1)
 	go func() { ended <- c.work(c.t.Context()) }()
 	c.t.Cleanup(func() { c.t.Log("the worker has ended with", <-ended) })
@@ -117,7 +117,7 @@ func (c *issuedCluster) running(seconds ...int) (refs []leader.InstanceRef) {
 	return refs
 }
 
-func (c *issuedCluster) wantCompleted(node string, refs ...leader.InstanceRef) {
+func (c *issuedCluster) wantCompleted(node string, refs ...api.InstanceRef) {
 	c.t.Helper()
 	for _, ref := range refs {
 		if in := c.end(node, ref); in.Status != history.Completed {

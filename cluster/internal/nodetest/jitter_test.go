@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -112,7 +112,7 @@ func TestWhyKnowsTheJitterOfARetryInCode(t *testing.T) {
 		w.ready()
 		ref := w.launch(a, startOf(failTogether.Name(), "it", 1))
 		time.Sleep(time.Second) // the first attempt fails
-		in, err := a.Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+		in, err := a.Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 		if err != nil || len(in.Causes) != 1 || in.Causes[0].State != history.CodeBacksOff {
 			t.Fatalf("%+v, %v", in.Causes, err)
 		}

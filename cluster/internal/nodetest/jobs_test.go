@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A job raises an event for each of 250 instances, exactly once, although two nodes die meanwhile.
@@ -41,7 +41,7 @@ func TestJobThroughCrashes(t *testing.T) {
 			return manage.JobRequest{
 				ID: history.InstanceID(id), Execution: history.ExecutionID("x-" + id), Hub: other.Instance.Hub,
 				Filter: history.Filter{IDPrefix: "l", Status: []history.Status{history.Running}}, Change: history.Change{Action: history.Raise, Event: "Item", Data: history.JSONPayload("7")},
-				Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
+				Identity: api.RequestIdentity{ID: id, Sent: time.Now()},
 			}
 		}
 		for _, expected := range []int64{0, -1, count - 1} { // -1: none
@@ -61,7 +61,7 @@ func TestJobThroughCrashes(t *testing.T) {
 		w.start("b", 3)
 		w.ready()
 		w.crash("c")
-		if _, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: "job"}, Ended: true}); err != nil {
+		if _, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: "job"}, Ended: true}); err != nil {
 			t.Fatal(err)
 		}
 		job, err := w.nodes["a"].Job(w.within(time.Minute), r.Hub, "job")
@@ -78,8 +78,8 @@ func TestJobThroughCrashes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range count {
-			ref := leader.InstanceRef{Hub: r.Hub, ID: history.InstanceID(fmt.Sprint("l", i))}
-			in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+			ref := api.InstanceRef{Hub: r.Hub, ID: history.InstanceID(fmt.Sprint("l", i))}
+			in, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 			if err != nil || string(in.Output) != "[7,7]" {
 				t.Fatalf("%s: %s, %v", ref, in.Output, err)
 			}
@@ -123,12 +123,12 @@ func TestJobActions(t *testing.T) {
 			id := fmt.Sprint("job", i)
 			_, err := n.StartJob(w.within(time.Minute), manage.JobRequest{
 				ID: history.InstanceID(id), Execution: history.ExecutionID(id), Hub: hub, Filter: history.Filter{Status: []history.Status{step.of}},
-				Change: step.change, Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
+				Change: step.change, Identity: api.RequestIdentity{ID: id, Sent: time.Now()},
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := n.Wait(w.within(time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: history.InstanceID(id)}, Ended: true}); err != nil {
+			if _, err := n.Wait(w.within(time.Minute), api.WaitRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: history.InstanceID(id)}, Ended: true}); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second) // until the orchestrators have ended that were canceled
@@ -162,7 +162,7 @@ func TestJobThroughLongOutage(t *testing.T) {
 		r := manage.JobRequest{
 			ID: "job", Execution: "x", Hub: startOf("list", "l", nil).Instance.Hub, Confirmed: true,
 			Filter: history.Filter{Status: []history.Status{history.Running}}, Change: history.Change{Action: history.Terminate},
-			Identity: leader.RequestIdentity{ID: "job", Sent: time.Now()},
+			Identity: api.RequestIdentity{ID: "job", Sent: time.Now()},
 		}
 		if _, err := w.nodes["a"].StartJob(w.within(time.Minute), r); err != nil {
 			t.Fatal(err)
@@ -173,7 +173,7 @@ func TestJobThroughLongOutage(t *testing.T) {
 		w.start("b", 3)
 		w.start("c", 3)
 		w.ready()
-		if _, err := w.nodes["a"].Wait(w.within(time.Hour), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: "job"}, Ended: true}); err != nil {
+		if _, err := w.nodes["a"].Wait(w.within(time.Hour), api.WaitRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: "job"}, Ended: true}); err != nil {
 			t.Fatal(err)
 		}
 		job, err := w.nodes["a"].Job(w.within(time.Minute), r.Hub, "job")
@@ -204,13 +204,13 @@ func TestJobOnFullNodes(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		r := manage.JobRequest{
 			ID: "job", Execution: "x", Hub: "default", Change: history.Change{Action: history.Terminate},
-			Identity: leader.RequestIdentity{ID: "job", Sent: time.Now()},
+			Identity: api.RequestIdentity{ID: "job", Sent: time.Now()},
 		}
 		if _, err := w.nodes["a"].StartJob(w.within(time.Minute), r); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: "job"}, Ended: true}); err != nil {
-			job, _ := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: "job"}})
+		if _, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: "job"}, Ended: true}); err != nil {
+			job, _ := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: "job"}})
 			t.Fatalf("the job waits for %q: %v", job.Waiting, err)
 		}
 	})
@@ -222,7 +222,7 @@ func TestTaskHubOfJobs(t *testing.T) {
 		w.start("a", 1)
 		w.ready()
 		n := w.nodes["a"]
-		if err := n.DeleteTaskHub(w.within(time.Minute), jobs.Hub); !errors.Is(err, leader.ErrInvalid) {
+		if err := n.DeleteTaskHub(w.within(time.Minute), jobs.Hub); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("delete the task hub of jobs: %v", err)
 		}
 		if err := n.SetTaskHub(w.within(time.Minute), "", &history.HubSettings{Limits: history.HubLimits{StartsPerSecond: 1}}); err != nil {
@@ -232,7 +232,7 @@ func TestTaskHubOfJobs(t *testing.T) {
 			id := fmt.Sprint("job", i)
 			r := manage.JobRequest{
 				ID: history.InstanceID(id), Execution: history.ExecutionID("x" + id), Hub: "default", Change: history.Change{Action: history.Cancel},
-				Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
+				Identity: api.RequestIdentity{ID: id, Sent: time.Now()},
 			}
 			if _, err := n.StartJob(w.within(time.Minute), r); err != nil {
 				t.Error(err)
@@ -254,7 +254,7 @@ func TestJobWaitsForLimits(t *testing.T) {
 			if _, err := n.StartInstance(w.within(time.Minute), start); err != nil {
 				t.Fatal(err)
 			}
-			if err := n.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: start.Instance}); err != nil {
+			if err := n.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: start.Instance}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -262,11 +262,11 @@ func TestJobWaitsForLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second) // a job changes instances that were created before it
-		r := manage.JobRequest{ID: "job", Execution: "x", Hub: hub, Change: history.Change{Action: history.Restart}, Identity: leader.RequestIdentity{ID: "job", Sent: time.Now()}}
+		r := manage.JobRequest{ID: "job", Execution: "x", Hub: hub, Change: history.Change{Action: history.Restart}, Identity: api.RequestIdentity{ID: "job", Sent: time.Now()}}
 		if _, err := n.StartJob(w.within(time.Minute), r); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.Wait(w.within(5*time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: "job"}, Ended: true}); err != nil {
+		if _, err := n.Wait(w.within(5*time.Minute), api.WaitRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: "job"}, Ended: true}); err != nil {
 			t.Fatal(err)
 		}
 		if job, err := n.Job(w.within(time.Minute), hub, "job"); err != nil || job.Done != count {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // bindBooking binds "booking", which waits for a minute. An amount above 0 is paid in a saga before that.
@@ -37,22 +37,22 @@ func TestRetentionKeepsStepsToCheck(t *testing.T) {
 		bubble(t, func(t *testing.T, w *testCluster) {
 			w.options, w.bind = rules.options(), bindBooking
 			w.three()
-			by, dir, order := "a", t.TempDir(), leader.InstanceRef{Hub: "default", ID: "order"}
+			by, dir, order := "a", t.TempDir(), api.InstanceRef{Hub: "default", ID: "order"}
 			settings := &history.HubSettings{Retain: history.Retention{Terminated: 10 * time.Second}, Archive: dir, PlainArchive: true}
 			if err := w.nodes[by].SetTaskHub(t.Context(), "", settings); err != nil {
 				t.Fatal(err)
 			}
-			terminated := func(req leader.StartRequest) leader.Instance {
+			terminated := func(req api.StartRequest) api.Instance {
 				ref := w.launch(w.nodes[by], req)
 				time.Sleep(time.Second) // of simulated time, in which it pays
-				if err := w.nodes[by].Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}); err != nil {
+				if err := w.nodes[by].Terminate(w.within(time.Minute), api.TerminateRequest{Instance: ref}); err != nil {
 					t.Fatal(err)
 				}
 				return w.end(by, ref)
 			}
-			gone := func(ref leader.InstanceRef) bool {
-				_, err := w.nodes[by].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
-				return errors.Is(err, leader.ErrNotFound)
+			gone := func(ref api.InstanceRef) bool {
+				_, err := w.nodes[by].Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
+				return errors.Is(err, api.ErrNotFound)
 			}
 			partitionOf := func(id history.InstanceID) uint32 {
 				return w.nodes[by].Layouts.PartitionOf(history.SlotOf(order.Hub, id))
@@ -105,7 +105,7 @@ func TestRetentionKeepsStepsToCheck(t *testing.T) {
 			// A program that reuses the ID has not looked at the payment.
 			again := startOf("booking", "order", 0)
 			again.Execution, again.Identity.ID = history.ExecutionID(strings.Repeat("a", 32)), "again"
-			again.Reuse = leader.ReusePolicy{history.Terminated: leader.Replace}
+			again.Reuse = api.ReusePolicy{history.Terminated: api.ReuseReplace}
 			if steps := terminated(again).ToCheck; history.DescribeSteps(steps) != `activity "booking.pay" of an earlier execution may not have been undone` {
 				t.Errorf("the next run has %v", steps)
 			}
@@ -118,11 +118,11 @@ func TestRetentionKeepsStepsToCheck(t *testing.T) {
 			}
 			dismissed := terminated(startOf("booking", "dismissed", 4200))
 			time.Sleep(time.Minute) // retention passes over it
-			if err := w.nodes[by].DismissFailedSignals(w.within(time.Minute), leader.DismissRequest{Entity: dismissed.Ref, Until: dismissed.ToCheck[0].Time, Checks: true}); err != nil {
+			if err := w.nodes[by].DismissFailedSignals(w.within(time.Minute), api.DismissRequest{Entity: dismissed.Ref, Until: dismissed.ToCheck[0].Time, Checks: true}); err != nil {
 				t.Fatal(err)
 			}
 			w.until("retention comes back to the dismissed run", func() bool { return gone(dismissed.Ref) })
-			if _, err := w.nodes[by].Purge(w.within(time.Minute), leader.PurgeRequest{Instance: order}, false); err != nil || !gone(order) {
+			if _, err := w.nodes[by].Purge(w.within(time.Minute), api.PurgeRequest{Instance: order}, false); err != nil || !gone(order) {
 				t.Errorf("the purge by hand: %v", err)
 			}
 		})

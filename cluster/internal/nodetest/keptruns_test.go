@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
@@ -84,10 +84,10 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 	}
 }
 
-func (s *shop) rewindEach(refs ...leader.InstanceRef) {
+func (s *shop) rewindEach(refs ...api.InstanceRef) {
 	s.t.Helper()
 	for _, ref := range refs {
-		if err := s.liveNode().Rewind(s.within(time.Minute), leader.RewindRequest{Instance: ref}); err != nil {
+		if err := s.liveNode().Rewind(s.within(time.Minute), api.RewindRequest{Instance: ref}); err != nil {
 			s.t.Fatal(err)
 		}
 	}
@@ -223,7 +223,7 @@ func TestAForkInABackOffStaysWithTheCanary(t *testing.T) {
 		time.Sleep(5 * time.Second) // some retries
 		s.canary("v2", 0, false)
 		bankIsUp.Store(true)
-		fork := leader.InstanceRef{Hub: ref.Hub, ID: "fork"}
+		fork := api.InstanceRef{Hub: ref.Hub, ID: "fork"}
 		req := cluster.ForkRequest{Instance: ref, Event: 9, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032d", 1))}
 		req.Undone = req.Undone.AllowRepeats()
 		if _, err := s.liveNode().Fork(s.within(time.Minute), req); err != nil {

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Only an attempt that may have reached a node can have an unknown outcome.
@@ -161,7 +161,7 @@ func TestAllNodesAreKilledUnderAWorkerOfAnSDK(t *testing.T) {
 				restart()
 				for range 5 {
 					h.other.getsNothing()
-					h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), leader.HeartbeatRequest{Token: h.token()}))
+					h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), api.HeartbeatRequest{Token: h.token()}))
 				}
 			}
 			h.endsByHolder()

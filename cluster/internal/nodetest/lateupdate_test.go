@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The update was sent before a failover, and reaches the new leader during the last turn of its run.
@@ -35,9 +34,9 @@ func TestRepeatedUpdateMovesOnFromALastTurn(t *testing.T) {
 		n, id := w.nodes["n1"], w.idLedBy("n2", "desk")
 		w.launch(n, startOf("desk", id, "first"))
 		settleWork()
-		req := leader.SendRequest{Start: startOf("desk", id, "next"), Update: true, Name: saleRefund.Name(), Data: history.Payload("1")}
-		req.Start.Execution, req.Start.Identity = "next", leader.RequestIdentity{ID: "refund", Sent: time.Now()}
-		req.Start.Reuse = leader.ReusePolicy{history.Completed: leader.Replace}
+		req := api.SendRequest{Start: startOf("desk", id, "next"), Update: true, Name: saleRefund.Name(), Data: history.Payload("1")}
+		req.Start.Execution, req.Start.Identity = "next", api.RequestIdentity{ID: "refund", Sent: time.Now()}
+		req.Start.Reuse = api.ReusePolicy{history.Completed: api.ReuseReplace}
 		w.crash("n2")
 		<-ending
 		if a, err := n.Send(w.within(time.Minute), req); err != nil || string(a.Reply.Result) != `"next"` {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -43,11 +44,11 @@ func TestEachNodeReachesTheOwnerOfALimiter(t *testing.T) {
 		change := func(c history.LimiterChange, want error) {
 			t.Helper()
 			c.Limiter = "provider"
-			if _, err := node.ChangeLimiter(ctx, hub, c, leader.RequestIdentity{}); !errors.Is(err, want) {
+			if _, err := node.ChangeLimiter(ctx, hub, c, api.RequestIdentity{}); !errors.Is(err, want) {
 				t.Fatalf("%+v: %v, want %v", c, err, want)
 			}
 		}
-		change(history.LimiterChange{Hold: true}, leader.ErrNotFound)
+		change(history.LimiterChange{Hold: true}, api.ErrNotFound)
 		askAll(false)
 		for name, n := range w.nodes {
 			d, err := n.Limiter(ctx, hub, history.LimiterQuery{Limiter: "provider"})
@@ -60,7 +61,7 @@ func TestEachNodeReachesTheOwnerOfALimiter(t *testing.T) {
 		change(history.LimiterChange{Open: true}, nil)
 		askAll(false)
 		change(history.LimiterChange{Delete: true}, nil)
-		change(history.LimiterChange{Delete: true}, leader.ErrNotFound)
+		change(history.LimiterChange{Delete: true}, api.ErrNotFound)
 		askAll(false)
 		if all, err := node.Limiters(ctx, hub); err != nil || len(all) != 1 {
 			t.Fatalf("limiters: %+v, %v", all, err)
@@ -68,6 +69,6 @@ func TestEachNodeReachesTheOwnerOfALimiter(t *testing.T) {
 		if err := node.EmptyTaskHub(ctx, hub); err != nil {
 			t.Fatal(err)
 		}
-		change(history.LimiterChange{Open: true}, leader.ErrNotFound)
+		change(history.LimiterChange{Open: true}, api.ErrNotFound)
 	})
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // meter counts how many run at a time, on each node and together.
@@ -82,7 +81,7 @@ func (w *testCluster) runJobs(by string, instances, each int, meanwhile func()) 
 		meanwhile()
 	}
 	for i := range instances {
-		if in := w.end(by, leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("l", i))}); in.Status != history.Completed {
+		if in := w.end(by, api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("l", i))}); in.Status != history.Completed {
 			w.t.Fatalf("%v: %+v", in.Status, in.Failure)
 		}
 	}
@@ -234,12 +233,12 @@ func TestOnNodes(t *testing.T) {
 			t.Errorf("%v: %s", in.Status, in.Output)
 		}
 		w.crash("c")
-		ref = leader.InstanceRef{Hub: "default", ID: "later"}
+		ref = api.InstanceRef{Hub: "default", ID: "later"}
 		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("jobs", "later", 1)); err != nil {
 			t.Fatal(err)
 		}
 		w.until("it says what it waits for", func() bool {
-			in, err := w.nodes["b"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+			in, err := w.nodes["b"].Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 			return err == nil && fmt.Sprint(in.Waiting) == `[activity "job" (task 1), attempt 1: no node runs it: no node that binds it has the labels gpu=true,zone=1]`
 		})
 		w.start("c", 3)

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestListThroughATakeover: a list that continues after a crash has each orchestration once, newest
@@ -36,7 +36,7 @@ func TestListThroughATakeover(t *testing.T) {
 			time.Sleep(time.Millisecond) // of the bubble's time, so that the order is known
 		}
 		for _, id := range want[:ended] {
-			req := leader.TerminateRequest{Instance: leader.InstanceRef{Hub: "default", ID: id}, Identity: leader.RequestIdentity{ID: "end " + string(id), Sent: time.Now()}}
+			req := api.TerminateRequest{Instance: api.InstanceRef{Hub: "default", ID: id}, Identity: api.RequestIdentity{ID: "end " + string(id), Sent: time.Now()}}
 			if err := w.nodes["b"].Terminate(w.within(time.Minute), req); err != nil {
 				t.Fatal(err)
 			}
@@ -104,7 +104,7 @@ func TestListThroughATakeover(t *testing.T) {
 			t.Fatal(err)
 		}
 		other := cluster.InstancesQuery{Hub: "default", Cursor: first.Cursor, Filter: history.Filter{Name: "o"}}
-		if _, err := node.Instances(w.within(time.Minute), other); !errors.Is(err, leader.ErrInvalid) {
+		if _, err := node.Instances(w.within(time.Minute), other); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("the cursor of another filter: %v", err)
 		}
 	})

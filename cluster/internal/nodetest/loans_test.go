@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // placed runs the activity job once for each element, on that node; on any node for an empty one.
@@ -44,7 +44,7 @@ func bindPlaced(m *meter, l reprise.ActivityLimits, d time.Duration) func(*repri
 	}
 }
 
-func (w *testCluster) place(id string, nodes ...string) leader.InstanceRef {
+func (w *testCluster) place(id string, nodes ...string) api.InstanceRef {
 	return w.launch(w.nodes["a"], startOf("placed", id, nodes))
 }
 
@@ -169,7 +169,7 @@ func TestLoansKeepTheLimit(t *testing.T) {
 				w.bind, w.configure = bindPlaced(m, reprise.ActivityLimits{AtOncePerCluster: limit}, 1300*time.Millisecond), labelByName
 				w.three()
 				w.network.SetUsual(peer.Fault{MaxDelay: 80 * time.Millisecond})
-				var refs []leader.InstanceRef
+				var refs []api.InstanceRef
 				for i := range 16 {
 					node := []string{"a", "b", "c", ""}[rng.IntN(4)]
 					refs = append(refs, w.place(fmt.Sprint(i), slices.Repeat([]string{node}, 1+rng.IntN(2*limit))...))

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/testworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // release replaces the worker for turns. Its code takes steps of three seconds, and may then wait for an approval.
@@ -82,7 +82,7 @@ func TestHubParksCodeThatLosesItsEnd(t *testing.T) {
 			for _, ref := range q.refs {
 				w.tells(5*time.Second, ref, "does not fit the history: it ends before the last recorded step")
 			}
-			q.must(w.nodes["n1"].LetFail(w.within(time.Minute), leader.LetFailRequest{Instance: q.refs[0]}))
+			q.must(w.nodes["n1"].LetFail(w.within(time.Minute), api.LetFailRequest{Instance: q.refs[0]}))
 			w.endsAs(q.refs[0], history.Failed, "")
 			q.release(python, 2, false)
 			w.allComplete(sweepTime, q.refs[1])

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 type (
@@ -86,28 +86,28 @@ func (s *shop) rideWorker(release string, rules rules, bind func(*reprise.Regist
 	return s.goWorker(release, "n2", r, func(c *goworker.Config) { c.Program, c.Messages = release, bind(r) })
 }
 
-func (s *shop) ride(id, way string) leader.InstanceRef {
+func (s *shop) ride(id, way string) api.InstanceRef {
 	defer settleWork()
 	return s.launch(s.liveNode(), startOf("ride", id, way))
 }
 
-func (s *shop) raiseFare(ref leader.InstanceRef, data string) {
+func (s *shop) raiseFare(ref api.InstanceRef, data string) {
 	s.t.Helper()
-	req := leader.RaiseRequest{Instance: ref, Name: "fare", Data: history.Payload(data), Identity: leader.RequestIdentity{ID: "fare " + string(ref.ID), Sent: time.Now()}}
+	req := api.RaiseRequest{Instance: ref, Name: "fare", Data: history.Payload(data), Identity: api.RequestIdentity{ID: "fare " + string(ref.ID), Sent: time.Now()}}
 	if err := s.liveNode().Raise(s.within(time.Minute), req); err != nil {
 		s.t.Fatal(err)
 	}
 	settleWork()
 }
 
-func (s *shop) wantFareTaken(ref leader.InstanceRef) {
+func (s *shop) wantFareTaken(ref api.InstanceRef) {
 	s.t.Helper()
 	if got, err := s.update(s.liveNode(), string(ref.ID), "fare", withDiscount, "fare "+string(ref.ID)); got != "70" || err != nil {
 		s.t.Errorf("the update of %s returned %s, %v; want 70", ref.ID, got, err)
 	}
 }
 
-func (s *shop) wantWaitForDiscount(refs ...leader.InstanceRef) {
+func (s *shop) wantWaitForDiscount(refs ...api.InstanceRef) {
 	s.t.Helper()
 	for _, ref := range refs {
 		a, err := s.liveNode().Why(s.within(time.Minute), ref)
@@ -121,7 +121,7 @@ func TestTheOldReleaseDropsNoFieldOfAMessage(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		s.rideWorker("v1", newRules, bindRide[fare])
 		early, stray, event := s.ride("early", "event"), s.ride("stray", "event"), s.ride("event", "event")
-		updated := []leader.InstanceRef{s.ride("handle", "handle"), s.ride("receive", "receive")}
+		updated := []api.InstanceRef{s.ride("handle", "handle"), s.ride("receive", "receive")}
 		s.raiseFare(early, withDiscount) // no release reads it yet
 
 		s.canary("v2", 10, false)
@@ -156,14 +156,14 @@ func TestAReplayAfterARollbackDropsNoFieldOfAMessage(t *testing.T) {
 		older.stop()
 
 		newer := s.rideWorker("v2", newRules, bindRide[reducedFare])
-		rides := []leader.InstanceRef{s.ride("event", "event"), s.ride("handle", "handle"), s.ride("receive", "receive")}
+		rides := []api.InstanceRef{s.ride("event", "event"), s.ride("handle", "handle"), s.ride("receive", "receive")}
 		s.raiseFare(rides[0], withDiscount)
 		s.wantFareTaken(rides[1])
 		s.wantFareTaken(rides[2])
 		newer.stop()
 
 		s.rideWorker("v1", newRules, bindRide[fare])
-		if _, err := s.liveNode().Query(s.within(time.Minute), leader.QueryRequest{Instance: rides[0], Name: history.StackQuery}); err == nil {
+		if _, err := s.liveNode().Query(s.within(time.Minute), api.QueryRequest{Instance: rides[0], Name: history.StackQuery}); err == nil {
 			t.Error("a query has replayed the event")
 		}
 		s.pay(append(rides, early)...)
@@ -199,7 +199,7 @@ func TestABadCanaryWithANewFieldStopsAndIsWithdrawn(t *testing.T) {
 			})
 			return messagesOf[reducedFare]()
 		})
-		var old leader.InstanceRef
+		var old api.InstanceRef
 		for i := range 60 {
 			ref := s.ride(fmt.Sprint("sale", i), "event")
 			if s.raiseFare(ref, withDiscount); s.status(s.liveNode(), ref).Release == "v1" {
@@ -239,7 +239,7 @@ func TestAnAcceptedUpdateWaitsForItsField(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		s.rideWorker("v1", newRules, bindRide[fare])
 		ref := s.ride("late", "late")
-		req := leader.UpdateRequest{Instance: ref, Name: "fare", Input: history.Payload(withDiscount), Identity: requestNow("fare")}
+		req := api.UpdateRequest{Instance: ref, Name: "fare", Input: history.Payload(withDiscount), Identity: requestNow("fare")}
 		if reply, err := s.liveNode().Update(s.within(time.Second), req); err == nil {
 			t.Fatalf("got the reply %+v", reply)
 		}

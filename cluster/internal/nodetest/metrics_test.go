@@ -18,8 +18,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // gathered returns the sum of each metric over its labels; of a histogram, how often
@@ -199,7 +199,7 @@ func TestMetricsHaveNoInstances(t *testing.T) {
 		if _, err := n.StartInstance(w.within(time.Minute), startOf(canary, canary, 1)); err != nil {
 			t.Fatal(err)
 		}
-		_, err := n.Status(w.within(time.Minute), leader.StatusRequest{Instance: leader.InstanceRef{Hub: history.DefaultTaskHub, ID: canary}})
+		_, err := n.Status(w.within(time.Minute), api.StatusRequest{Instance: api.InstanceRef{Hub: history.DefaultTaskHub, ID: canary}})
 		if _, text := asked(n, "/metrics"); err != nil || strings.Contains(text, canary) {
 			t.Errorf("%v; %d bytes of metrics", err, len(text))
 		}

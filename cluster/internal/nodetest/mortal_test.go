@@ -16,10 +16,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -200,7 +200,7 @@ func (m *mortals) insist(send func(context.Context, *testNode) error) {
 }
 
 // insistOnStart starts lethal. Each try has another execution, as those of a caller that calls again.
-func (m *mortals) insistOnStart(id, how string) leader.InstanceRef {
+func (m *mortals) insistOnStart(id, how string) api.InstanceRef {
 	req := startOf("lethal", id, how)
 	m.insist(func(ctx context.Context, n *testNode) error {
 		req.Execution = history.ExecutionID(fmt.Sprintf("%032x", rand.Uint64()))
@@ -232,11 +232,11 @@ func (m *mortals) diedAtMost(most int) {
 }
 
 // heldCause returns why an instance is held, and fails if it is not.
-func (m *mortals) heldCause(ref leader.InstanceRef) history.Cause {
+func (m *mortals) heldCause(ref api.InstanceRef) history.Cause {
 	m.t.Helper()
 	var causes []history.Cause
 	if ref.ID.IsEntity() {
-		causes = m.settled(m.nodes["a"], ref.ID, func(leader.Entity) bool { return true }).Causes
+		causes = m.settled(m.nodes["a"], ref.ID, func(api.Entity) bool { return true }).Causes
 	} else {
 		causes = m.status(m.nodes["a"], ref).Causes
 	}
@@ -247,12 +247,12 @@ func (m *mortals) heldCause(ref leader.InstanceRef) history.Cause {
 	return causes[i]
 }
 
-func (m *mortals) retryHeld(ref leader.InstanceRef) error {
-	return m.nodes["a"].RetryNow(m.within(time.Minute), leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: ref, TaskID: history.NoID}})
+func (m *mortals) retryHeld(ref api.InstanceRef) error {
+	return m.nodes["a"].RetryNow(m.within(time.Minute), api.RetryNowRequest{Activity: api.PendingActivity{Instance: ref, TaskID: history.NoID}})
 }
 
 // hasEnded fails unless the instances have completed.
-func (m *mortals) hasEnded(refs ...leader.InstanceRef) {
+func (m *mortals) hasEnded(refs ...api.InstanceRef) {
 	m.t.Helper()
 	for _, ref := range refs {
 		if in := m.status(m.nodes["a"], ref); in.Status != history.Completed {

@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
@@ -55,22 +54,22 @@ func TestThreeNodesFoundACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		req.Identity.ID, req.Execution = "another", "00000000000000000000000000000001"
-		if _, err := b.StartInstance(w.within(time.Minute), req); !errors.Is(err, leader.ErrExists) {
+		if _, err := b.StartInstance(w.within(time.Minute), req); !errors.Is(err, api.ErrExists) {
 			t.Errorf("second start: %v", err)
 		}
 		// So is the start of one that has ended, if the policy allows nothing. An empty policy must
 		// not become the default one on its way to the leader.
 		for i, n := range []*testNode{a, b, c} {
 			req := startOf("chain", "x0", 2)
-			req.Identity.ID, req.Execution, req.Reuse = fmt.Sprint("again", i), "00000000000000000000000000000002", leader.ReusePolicy{}
-			if _, err := n.StartInstance(w.within(time.Minute), req); !errors.Is(err, leader.ErrExists) {
+			req.Identity.ID, req.Execution, req.Reuse = fmt.Sprint("again", i), "00000000000000000000000000000002", api.ReusePolicy{}
+			if _, err := n.StartInstance(w.within(time.Minute), req); !errors.Is(err, api.ErrExists) {
 				t.Errorf("start of an ended instance: %v", err)
 			}
 		}
-		if _, err := c.Status(w.within(time.Minute), leader.StatusRequest{Instance: leader.InstanceRef{Hub: "default", ID: "nobody"}}); !errors.Is(err, leader.ErrNotFound) {
+		if _, err := c.Status(w.within(time.Minute), api.StatusRequest{Instance: api.InstanceRef{Hub: "default", ID: "nobody"}}); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("status of nobody: %v", err)
 		}
-		page, err := b.History(w.within(time.Minute), leader.HistoryRequest{Instance: leader.InstanceRef{Hub: "default", ID: "x0"}})
+		page, err := b.History(w.within(time.Minute), api.HistoryRequest{Instance: api.InstanceRef{Hub: "default", ID: "x0"}})
 		if err != nil || len(page.Events) == 0 || page.Events[len(page.Events)-1].Body.Kind() != history.KindExecutionCompleted {
 			t.Errorf("history: %+v, %v", page, err)
 		}
@@ -122,7 +121,7 @@ func TestRestartContinues(t *testing.T) {
 			w.start(n, 3)
 		}
 		w.ready()
-		after, err := w.nodes["c"].Status(w.within(time.Minute), leader.StatusRequest{Instance: before.Ref, Payloads: true})
+		after, err := w.nodes["c"].Status(w.within(time.Minute), api.StatusRequest{Instance: before.Ref, Payloads: true})
 		if err != nil || after.Status != history.Completed || string(after.Output) != "3" || w.nodes["c"].Data.Record().Cluster != cluster {
 			t.Errorf("after the restart: %+v, %v", after, err)
 		}
@@ -143,8 +142,8 @@ func TestLossOfANode(t *testing.T) {
 		}
 		w.crash("b")
 		for i := range 9 {
-			ref := leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}
-			got, err := w.nodes["c"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true})
+			ref := api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}
+			got, err := w.nodes["c"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true})
 			if err != nil || got.Status != history.Completed {
 				t.Errorf("%s: %v, %v", ref.ID, got.Status, err)
 			}
@@ -171,8 +170,8 @@ func TestLostProcessIsNotWaitedFor(t *testing.T) {
 		}
 		w.crash("b")
 		for i := range 9 {
-			ref := leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}
-			if _, err := w.nodes["c"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil {
+			ref := api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}
+			if _, err := w.nodes["c"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil {
 				t.Error(err)
 			}
 		}
@@ -204,7 +203,7 @@ func TestGrowsFromOneToThree(t *testing.T) {
 			return true
 		})
 		w.crash("a")
-		got, err := w.nodes["c"].Status(w.within(time.Minute), leader.StatusRequest{Instance: leader.InstanceRef{Hub: "default", ID: "before"}})
+		got, err := w.nodes["c"].Status(w.within(time.Minute), api.StatusRequest{Instance: api.InstanceRef{Hub: "default", ID: "before"}})
 		if err != nil || got.Status != history.Completed {
 			t.Errorf("without the first node: %v, %v", got.Status, err)
 		}
@@ -271,7 +270,7 @@ func TestNameBoundOnOneNode(t *testing.T) {
 		a, b := w.start("a", 3), w.start("b", 3)
 		w.start("c", 3)
 		w.ready()
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for i := range 8 {
 			req := startOf("rare", fmt.Sprint("x", i), i)
 			if _, err := a.StartInstance(w.within(time.Minute), req); err != nil {
@@ -281,14 +280,14 @@ func TestNameBoundOnOneNode(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second) // until the leader has looked for a node that binds it many times
 		for _, ref := range refs {
-			i, err := b.Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+			i, err := b.Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 			if err != nil || i.Status.Ended() || len(i.Waiting) == 0 {
 				t.Errorf("nobody binds the name, and %s is %v, waiting for %q: %v", ref.ID, i.Status, i.Waiting, err)
 			}
 		}
 		w.start("d", 0, "rare")
 		for i, ref := range refs {
-			got, err := b.Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+			got, err := b.Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 			if err != nil || string(got.Output) != fmt.Sprint(i+1) {
 				t.Errorf("%s: %v, output %s, %v", ref.ID, got.Status, got.Output, err)
 			}
@@ -303,7 +302,7 @@ func TestGracefulStop(t *testing.T) {
 		}
 		w.ready()
 		w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for i := range 6 {
 			req := startOf("fan", fmt.Sprint("x", i), 12)
 			if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), req); err != nil {
@@ -327,7 +326,7 @@ func TestGracefulStop(t *testing.T) {
 			t.Errorf("a step after the stop took %v", took)
 		}
 		for _, ref := range refs {
-			if i, err := w.nodes["b"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || i.Status != history.Completed {
+			if i, err := w.nodes["b"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil || i.Status != history.Completed {
 				t.Errorf("%s: %v, %v", ref.ID, i.Status, err)
 			}
 		}

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // webhookOrders binds an order that reserves something and waits for an approval. The input says how.
@@ -50,16 +50,16 @@ func TestOrdersSkipAnInvalidEvent(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		ref := func(id string) leader.InstanceRef {
-			return leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)}
+		ref := func(id string) api.InstanceRef {
+			return api.InstanceRef{Hub: "default", ID: history.InstanceID(id)}
 		}
 		raise := func(id, data string) {
 			t.Helper()
-			must(w.nodes["a"].Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref(id), Name: "approved", Data: history.Payload(data)}))
+			must(w.nodes["a"].Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref(id), Name: "approved", Data: history.Payload(data)}))
 		}
-		ended := func(id string, want history.Status) leader.Instance {
+		ended := func(id string, want history.Status) api.Instance {
 			t.Helper()
-			in, err := w.nodes["a"].Wait(w.within(3*time.Minute), leader.WaitRequest{Instance: ref(id), Ended: true, Payloads: true})
+			in, err := w.nodes["a"].Wait(w.within(3*time.Minute), api.WaitRequest{Instance: ref(id), Ended: true, Payloads: true})
 			if err != nil || in.Status != want || want == history.Completed && string(in.Output) != "true" {
 				t.Fatalf("%s is %v with output %s and failure %+v, %v", id, in.Status, in.Output, in.Failure, err)
 			}
@@ -68,7 +68,7 @@ func TestOrdersSkipAnInvalidEvent(t *testing.T) {
 		waits := func(id string) {
 			t.Helper()
 			w.until(id+" waits", func() bool {
-				in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref(id)})
+				in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: ref(id)})
 				return err == nil && slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForEvent })
 			})
 		}
@@ -86,12 +86,12 @@ func TestOrdersSkipAnInvalidEvent(t *testing.T) {
 				waits(id)
 			}
 			if id == "corrected" { // both events arrive in one turn
-				must(w.nodes["a"].Suspend(w.within(time.Minute), leader.SuspendRequest{Instance: ref(id)}))
+				must(w.nodes["a"].Suspend(w.within(time.Minute), api.SuspendRequest{Instance: ref(id)}))
 			}
 			raise(id, `"true"`)
 		}
 		raise("corrected", "true")
-		must(w.nodes["a"].Resume(w.within(time.Minute), leader.ResumeRequest{Instance: ref("corrected")}))
+		must(w.nodes["a"].Resume(w.within(time.Minute), api.ResumeRequest{Instance: ref("corrected")}))
 		for _, name := range nodes {
 			w.crash(name)
 			w.start(name, 3)
@@ -165,7 +165,7 @@ func TestBrokenValuesEndNoNode(t *testing.T) {
 		ctx, end := context.WithCancel(w.within(time.Minute))
 		go func() { // a panic parks the entity
 			for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-				_ = a.LetFail(ctx, leader.LetFailRequest{Instance: entityRef(thing.Key("1").ID())}) // it is refused at other times
+				_ = a.LetFail(ctx, api.LetFailRequest{Instance: entityRef(thing.Key("1").ID())}) // it is refused at other times
 			}
 		}()
 		defer end()

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // What the archives name. None of it may change.
@@ -394,9 +394,9 @@ func (n *testNode) signal(key string, by int, options ...client.SignalOption) {
 // one, however often it is sent and by which node.
 func (n *testNode) deposit(request string, amount, total int) {
 	n.Helper()
-	reply, err := n.Update(n.Context(), leader.UpdateRequest{
-		Instance: leader.InstanceRef{Hub: history.DefaultTaskHub, ID: "purse"}, Name: deposit.Name(), Input: history.Payload(fmt.Sprint(amount)),
-		Identity: leader.RequestIdentity{ID: request, Sent: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)}, // when a bubble's time begins
+	reply, err := n.Update(n.Context(), api.UpdateRequest{
+		Instance: api.InstanceRef{Hub: history.DefaultTaskHub, ID: "purse"}, Name: deposit.Name(), Input: history.Payload(fmt.Sprint(amount)),
+		Identity: api.RequestIdentity{ID: request, Sent: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)}, // when a bubble's time begins
 	})
 	if err != nil || string(reply.Result) != fmt.Sprint(total) {
 		n.Errorf("deposit %s: %s, %+v, %v; want %d", request, reply.Result, reply.Failure, err, total)

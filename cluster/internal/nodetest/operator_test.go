@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // operator changes a cluster as a careful person does: one node at a time, and the next one
@@ -114,7 +113,7 @@ func TestCarefulOperator(t *testing.T) {
 					w.run(o.any(), o.any(), startOf("chain", fmt.Sprint("x", i), 1))
 				}
 				for i := range steps {
-					in, err := o.any().Status(w.within(time.Minute), leader.StatusRequest{Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}})
+					in, err := o.any().Status(w.within(time.Minute), api.StatusRequest{Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}})
 					if err != nil || in.Status != history.Completed {
 						t.Fatalf("%s: x%d: %+v, %v", o.story, i, in, err)
 					}

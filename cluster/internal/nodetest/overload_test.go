@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A leader on another node refuses a start. The caller and the operator learn of it, and can end the overload.
@@ -33,9 +33,9 @@ func TestRefusalUnderLoad(t *testing.T) {
 		w.three()
 		w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
 		a := w.nodes["a"]
-		var last, refused leader.StartRequest
+		var last, refused api.StartRequest
 		var partition uint32 // of all starts
-		var refusal *leader.OverloadError
+		var refusal *api.OverloadError
 		for i := 0; refusal == nil; i++ {
 			next := startOf("heavy", w.idLedBy("b", fmt.Sprint(i, "-")), 0)
 			if p, _ := a.Router.PartitionOf(next.Instance); partition != 0 && p != partition {
@@ -51,28 +51,28 @@ func TestRefusalUnderLoad(t *testing.T) {
 		if refusal.RetryAfter <= 0 || !strings.Contains(refusal.Reason, `"heavy"`) {
 			t.Errorf("the refusal is %v", refusal)
 		}
-		if _, err := a.Status(w.within(time.Minute), leader.StatusRequest{Instance: refused.Instance}); !errors.Is(err, leader.ErrNotFound) {
+		if _, err := a.Status(w.within(time.Minute), api.StatusRequest{Instance: refused.Instance}); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("status of the refused instance: %v", err)
 		}
 		// Without an identity, the node repeats the refusal by itself. The leader would say that the ID is taken.
-		anonymous := func(q leader.StartRequest, execution history.ExecutionID) error {
-			q.Identity, q.Execution = leader.RequestIdentity{}, execution
+		anonymous := func(q api.StartRequest, execution history.ExecutionID) error {
+			q.Identity, q.Execution = api.RequestIdentity{}, execution
 			_, err := a.StartInstance(w.within(time.Minute), q)
 			return err
 		}
 		again := refused
 		again.Instance = last.Instance
-		if err := errors.Join(anonymous(refused, "first"), anonymous(again, "second")); !errors.Is(err, leader.ErrOverloaded) || errors.Is(err, leader.ErrExists) {
+		if err := errors.Join(anonymous(refused, "first"), anonymous(again, "second")); !errors.Is(err, api.ErrOverloaded) || errors.Is(err, api.ErrExists) {
 			t.Errorf("starts without an identity: %v", err)
 		}
 		again.ScheduledStart = time.Now().Add(time.Hour)
-		if err := anonymous(again, "third"); !errors.Is(err, leader.ErrExists) {
+		if err := anonymous(again, "third"); !errors.Is(err, api.ErrExists) {
 			t.Errorf("a scheduled start has not reached the leader: %v", err)
 		}
 		if answer, err := a.StartInstance(w.within(time.Minute), last); err != nil || !answer.Started {
 			t.Errorf("a copy of a start that was executed: %+v, %v", answer, err)
 		}
-		if err := a.Terminate(w.within(time.Second), leader.TerminateRequest{Instance: last.Instance}); err != nil {
+		if err := a.Terminate(w.within(time.Second), api.TerminateRequest{Instance: last.Instance}); err != nil {
 			t.Errorf("terminate under overload: %v", err)
 		}
 		if n := gathered(t, a)["reprise_overload_refusals_total"]; n != 3 {

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // expectTroubles compares the groups with the beginnings of "kind count title: detail". Their filters must
@@ -51,7 +51,7 @@ func TestOverview(t *testing.T) {
 			q.launch(q.liveNode(), startOf(puzzle.Name(), cause, cause))
 		}
 		time.Sleep(5 * time.Second) // of the bubble's time; the instances still count as moving
-		q.must(q.liveNode().Suspend(q.within(time.Minute), leader.SuspendRequest{Instance: refOf("event"), Reason: "audit"}))
+		q.must(q.liveNode().Suspend(q.within(time.Minute), api.SuspendRequest{Instance: refOf("event"), Reason: "audit"}))
 		want := []string{
 			`unbound 1 no node binds entity "scarce"`,
 			`unbound 1 no node binds orchestrator "edition" in version "2"`,

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // All waits in this file are in the bubble's time.
@@ -106,13 +106,13 @@ func (s *panickyShop) restart(node string) {
 	s.ready()
 }
 
-func (s *panickyShop) letFail(ref leader.InstanceRef) error {
-	return s.nodes["n1"].LetFail(s.within(time.Minute), leader.LetFailRequest{Instance: ref})
+func (s *panickyShop) letFail(ref api.InstanceRef) error {
+	return s.nodes["n1"].LetFail(s.within(time.Minute), api.LetFailRequest{Instance: ref})
 }
 
 // amend sends the update that parks an order.
-func (s *panickyShop) amend(order leader.InstanceRef) leader.UpdateRequest {
-	update := leader.UpdateRequest{Instance: order, Name: shopAmend.Name(), Input: history.Payload("1"), Identity: requestNow("amend")}
+func (s *panickyShop) amend(order api.InstanceRef) api.UpdateRequest {
+	update := api.UpdateRequest{Instance: order, Name: shopAmend.Name(), Input: history.Payload("1"), Identity: requestNow("amend")}
 	if reply, err := s.nodes["n1"].Update(s.within(time.Second), update); err == nil {
 		s.t.Fatalf("got the reply %+v", reply)
 	}
@@ -122,7 +122,7 @@ func (s *panickyShop) amend(order leader.InstanceRef) leader.UpdateRequest {
 func TestPanicParksUntilRepairOrLetFail(t *testing.T) {
 	withPanickyShop(t, func(t *testing.T, s *panickyShop) {
 		n, ctx, orders := s.nodes["n1"], s.within(time.Hour), slices.Concat(s.order(4, "local-", "local"), s.order(4, "order-", ""))
-		if err := s.letFail(orders[0]); !errors.Is(err, leader.ErrStale) {
+		if err := s.letFail(orders[0]); !errors.Is(err, api.ErrStale) {
 			t.Errorf("let a healthy order fail: %v", err)
 		}
 		s.proceed(orders...)
@@ -151,7 +151,7 @@ func TestPanicParksUntilRepairOrLetFail(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, ref := range orders[:2] {
-			if in, err := n.Wait(s.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Failed {
+			if in, err := n.Wait(s.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Failed {
 				t.Fatalf("%s is %v: %v", ref.ID, in.Status, err)
 			}
 		}
@@ -214,14 +214,14 @@ func TestRewindRepeatsTheLocalFailureBeforeAParkedPanic(t *testing.T) {
 		w.ready()
 		ctx := w.within(time.Minute)
 		ends := func(asked error, want history.Status) {
-			if got, err := n.Wait(ctx, leader.WaitRequest{Instance: order.Instance, Ended: true}); asked != nil || err != nil || got.Status != want {
+			if got, err := n.Wait(ctx, api.WaitRequest{Instance: order.Instance, Ended: true}); asked != nil || err != nil || got.Status != want {
 				t.Fatalf("it is %v, want %v: %v, %v", got.Status, want, asked, err)
 			}
 		}
 		w.mustStart(order)
 		time.Sleep(time.Second) // until it is parked
-		ends(n.LetFail(ctx, leader.LetFailRequest{Instance: order.Instance}), history.Failed)
+		ends(n.LetFail(ctx, api.LetFailRequest{Instance: order.Instance}), history.Failed)
 		repaired.Store(true)
-		ends(n.Rewind(ctx, leader.RewindRequest{Instance: order.Instance}), history.Completed)
+		ends(n.Rewind(ctx, api.RewindRequest{Instance: order.Instance}), history.Completed)
 	})
 }

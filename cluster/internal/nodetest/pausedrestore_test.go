@@ -119,13 +119,13 @@ func TestPausedRestore(t *testing.T) {
 				t.Errorf("why %s: %+v, %v", id, a, err)
 			}
 		}
-		if _, err := y.StartInstance(w.within(time.Minute), startOf("chain", w.idLedBy("z", "new"), 1)); !errors.Is(err, leader.ErrPaused) {
+		if _, err := y.StartInstance(w.within(time.Minute), startOf("chain", w.idLedBy("z", "new"), 1)); !errors.Is(err, api.ErrPaused) {
 			t.Errorf("a start: %v", err)
 		}
-		if _, err := y.Query(w.within(time.Minute), leader.QueryRequest{Instance: entityRef("timer"), Name: "any"}); !errors.Is(err, leader.ErrPaused) {
+		if _, err := y.Query(w.within(time.Minute), api.QueryRequest{Instance: entityRef("timer"), Name: "any"}); !errors.Is(err, api.ErrPaused) {
 			t.Errorf("a query: %v", err)
 		}
-		if err := y.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: entityRef("unwanted"), Identity: requestNow("end")}); err != nil {
+		if err := y.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: entityRef("unwanted"), Identity: requestNow("end")}); err != nil {
 			t.Errorf("terminate: %v", err)
 		}
 		if v, err := y.Schedule(w.within(time.Minute), "default", "nightly"); err != nil || len(v.Running) > 0 {
@@ -147,8 +147,8 @@ func TestPausedRestore(t *testing.T) {
 			w.until(what+" runs", func() bool { return slices.Contains(ran.read(), what) })
 		}
 		w.until("retention purges", func() bool {
-			_, err := y.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef("ended")})
-			return errors.Is(err, leader.ErrNotFound)
+			_, err := y.Status(w.within(time.Minute), api.StatusRequest{Instance: entityRef("ended")})
+			return errors.Is(err, api.ErrNotFound)
 		})
 		if slices.Contains(ran.read(), "unwanted") {
 			t.Error("the activity of a terminated instance ran")
@@ -245,7 +245,7 @@ func TestRewindOfAChildInAPause(t *testing.T) {
 		w.end("a", refOf("parent"))
 
 		cut.Store(true)
-		if err := restart().Rewind(w.within(time.Minute), leader.RewindRequest{Instance: refOf("parent")}); err != nil {
+		if err := restart().Rewind(w.within(time.Minute), api.RewindRequest{Instance: refOf("parent")}); err != nil {
 			t.Fatal(err)
 		}
 		cut.Store(false)

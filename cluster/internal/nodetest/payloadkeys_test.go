@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -91,14 +91,14 @@ func (v *vault) seal(codec reprise.Codec, value any) history.Payload {
 	return p
 }
 
-func (v *vault) order(ledBy string, codec reprise.Codec) leader.InstanceRef {
+func (v *vault) order(ledBy string, codec reprise.Codec) api.InstanceRef {
 	req := startOf(vaultOrder.Name(), v.idLedBy(ledBy, "order"), nil)
 	req.Input = v.seal(codec, "visa")
 	return v.launch(v.nodes["a"], req)
 }
 
 // waitsForKey checks that an instance still waits after a long time, and that "why" names the key.
-func (v *vault) waitsForKey(ref leader.InstanceRef, codec reprise.Codec) {
+func (v *vault) waitsForKey(ref api.InstanceRef, codec reprise.Codec) {
 	v.t.Helper()
 	time.Sleep(8 * time.Second) // of the bubble's time; until the work has been tried
 	a, err := v.nodes["b"].Why(v.within(time.Minute), ref)
@@ -119,7 +119,7 @@ func (v *vault) waitsForKey(ref leader.InstanceRef, codec reprise.Codec) {
 }
 
 // ends checks that the activity has run once, and that the code has got its error.
-func (v *vault) ends(ref leader.InstanceRef, codec reprise.Codec) {
+func (v *vault) ends(ref api.InstanceRef, codec reprise.Codec) {
 	v.t.Helper()
 	in := v.end("b", ref)
 	got, err := reprise.DecodePayload[string](codec, "output", in.Output)
@@ -171,7 +171,7 @@ func TestEntityWaitsForItsKey(t *testing.T) {
 		v := newVault(w, reprise.JSON, reprise.JSON, reprise.JSON)
 		ref := entityRef(vaultBook.Key("1").ID())
 		for i, codec := range []reprise.Codec{reprise.JSON, next, old} {
-			req := leader.SignalRequest{Entity: ref, Operation: "note", Input: v.seal(codec, fmt.Sprint(i)), Identity: requestNow(i)}
+			req := api.SignalRequest{Entity: ref, Operation: "note", Input: v.seal(codec, fmt.Sprint(i)), Identity: requestNow(i)}
 			if err := v.nodes["a"].Signal(v.within(time.Minute), req); err != nil {
 				t.Fatal(err)
 			}
@@ -179,7 +179,7 @@ func TestEntityWaitsForItsKey(t *testing.T) {
 		v.waitsForKey(ref, next)
 		v.deploy(old, "a", "b")
 		v.deploy(next, "c")
-		v.settled(v.nodes["a"], ref.ID, func(e leader.Entity) bool {
+		v.settled(v.nodes["a"], ref.ID, func(e api.Entity) bool {
 			notes, err := reprise.DecodePayload[[]string](next, "state", e.State)
 			return err == nil && e.State.Encrypted() && slices.Equal(notes, []string{"0", "1", "2"})
 		})
@@ -193,13 +193,13 @@ func TestSignalWithAForeignKey(t *testing.T) {
 		v := newVault(w, reprise.JSON, reprise.JSON, reprise.JSON)
 		ref := entityRef(vaultBook.Key("1").ID())
 		for i, codec := range []reprise.Codec{foreign, reprise.JSON} {
-			req := leader.SignalRequest{Entity: ref, Operation: "note", Input: v.seal(codec, fmt.Sprint(i)), Identity: requestNow(i)}
+			req := api.SignalRequest{Entity: ref, Operation: "note", Input: v.seal(codec, fmt.Sprint(i)), Identity: requestNow(i)}
 			if err := v.nodes["a"].Signal(v.within(time.Minute), req); err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(vaultWait) // until the first operation has failed
-		v.settled(v.nodes["a"], ref.ID, func(e leader.Entity) bool { return string(e.State) == `["1"]` })
+		v.settled(v.nodes["a"], ref.ID, func(e api.Entity) bool { return string(e.State) == `["1"]` })
 		if d, err := v.nodes["a"].DescribeEntity(v.within(time.Minute), ref); err != nil || d.FailedCount != 1 {
 			t.Errorf("got %+v, %v; want one failed signal", d, err)
 		}
@@ -227,8 +227,8 @@ func TestWorkerGetsNoEncryptedValue(t *testing.T) {
 		ref := w.submit(startOf("script", "a", 0))
 		p.decide(p.next(), taskAction(1, "step", ""))
 		step := p.next()
-		err := w.nodes["n1"].Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "approved", Data: sealed, Identity: requestNow("raise")})
-		if !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), "without the payload key") {
+		err := w.nodes["n1"].Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "approved", Data: sealed, Identity: requestNow("raise")})
+		if !errors.Is(err, api.ErrInvalid) || !strings.Contains(err.Error(), "without the payload key") {
 			t.Errorf("raise: %v", err)
 		}
 		p.finish(step, "1")

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // stopNodes stops nodes as planned, each a gap after the one before. It returns the simulated time until all have ended.
@@ -196,7 +196,7 @@ func TestRolloutFailsNoActivityThatRunsAtMostOnce(t *testing.T) {
 			})
 		}
 		w.three()
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for i := range 18 {
 			refs = append(refs, w.launch(w.nodes["a"], startOf("jobs", fmt.Sprint("x", i), i)))
 		}

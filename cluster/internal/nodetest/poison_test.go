@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -193,7 +194,7 @@ func (p *poison) bind(r *reprise.Registry, _ string) {
 	})
 }
 
-func (w *testCluster) launch(by *testNode, req leader.StartRequest) leader.InstanceRef {
+func (w *testCluster) launch(by *testNode, req api.StartRequest) api.InstanceRef {
 	w.t.Helper()
 	if _, err := by.StartInstance(w.within(time.Minute), req); err != nil {
 		w.t.Fatalf("start %s: %v", req.Instance.ID, err)
@@ -202,9 +203,9 @@ func (w *testCluster) launch(by *testNode, req leader.StartRequest) leader.Insta
 }
 
 // status reads an instance.
-func (w *testCluster) status(by *testNode, ref leader.InstanceRef) leader.Instance {
+func (w *testCluster) status(by *testNode, ref api.InstanceRef) api.Instance {
 	w.t.Helper()
-	in, err := by.Status(w.within(time.Minute), leader.StatusRequest{Instance: ref, Payloads: true})
+	in, err := by.Status(w.within(time.Minute), api.StatusRequest{Instance: ref, Payloads: true})
 	if err != nil {
 		w.t.Fatalf("status of %s: %v", ref.ID, err)
 	}
@@ -231,7 +232,7 @@ func TestPoison(t *testing.T) {
 
 		// healthy starts orchestrations, and returns what waits for their results.
 		healthy := func(by *testNode, prefix string, n int) (check func()) {
-			refs, want := []leader.InstanceRef{}, []string{}
+			refs, want := []api.InstanceRef{}, []string{}
 			for i := range n {
 				switch id := fmt.Sprintf("%s-%d", prefix, i); i % 4 {
 				case 0:
@@ -248,7 +249,7 @@ func TestPoison(t *testing.T) {
 			return func() {
 				t.Helper()
 				for i, ref := range refs {
-					in, err := by.Wait(w.within(10*time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+					in, err := by.Wait(w.within(10*time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 					if err != nil || in.Status != history.Completed || string(in.Output) != want[i] {
 						t.Errorf("healthy %s: %v, output %s, want %s; %+v %v", ref.ID, in.Status, in.Output, want[i], in.Failure, err)
 					}
@@ -258,18 +259,18 @@ func TestPoison(t *testing.T) {
 
 		// Each ends with a status, and a failure of a type whose message says why.
 		type end struct {
-			ref     leader.InstanceRef
+			ref     api.InstanceRef
 			status  history.Status
 			failure string
 			text    string
 		}
 		var ends []end
-		var panicked []leader.InstanceRef
+		var panicked []api.InstanceRef
 		poison := func(name, id string, input any, status history.Status, failure, text string) {
 			ends = append(ends, end{w.launch(a, startOf(name, id, input)), status, failure, text})
 		}
 		first := healthy(a, "first", 60)
-		stuck := map[string]leader.InstanceRef{}
+		stuck := map[string]api.InstanceRef{}
 		for _, node := range names { // one a node
 			stuck[node] = w.launch(a, startOf("poison.loops", w.idLedBy(node, "loop-"), nil))
 		}
@@ -292,13 +293,13 @@ func TestPoison(t *testing.T) {
 				poison("poison.dig", at("dig"), 0, history.Failed, "too-deep", "")
 			}
 			poison("poison.swells", at("swell"), tooMuch, history.Completed, "", "")
-			if err := a.Signal(w.within(time.Minute), leader.SignalRequest{
-				Entity: leader.InstanceRef{Hub: "default", ID: drum.Key(at("drum")).ID()}, Operation: "beat", Input: history.Payload("2000"),
+			if err := a.Signal(w.within(time.Minute), api.SignalRequest{
+				Entity: api.InstanceRef{Hub: "default", ID: drum.Key(at("drum")).ID()}, Operation: "beat", Input: history.Payload("2000"),
 			}); err != nil {
 				t.Fatal(err)
 			}
-			if err := a.Raise(w.within(time.Minute), leader.RaiseRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(at("left"))}, Name: "noise", Data: history.Payload("0"),
+			if err := a.Raise(w.within(time.Minute), api.RaiseRequest{
+				Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(at("left"))}, Name: "noise", Data: history.Payload("0"),
 			}); err != nil {
 				t.Fatal(err)
 			}
@@ -307,7 +308,7 @@ func TestPoison(t *testing.T) {
 		first()
 		second()
 		for _, e := range ends {
-			in, err := a.Wait(w.within(10*time.Minute), leader.WaitRequest{Instance: e.ref, Ended: true, Payloads: true})
+			in, err := a.Wait(w.within(10*time.Minute), api.WaitRequest{Instance: e.ref, Ended: true, Payloads: true})
 			if err != nil {
 				t.Errorf("%s: %v; %+v", e.ref.ID, err, w.status(a, e.ref))
 				continue
@@ -339,7 +340,7 @@ func TestPoison(t *testing.T) {
 		}
 		unwell(a, 1)
 		for i := range 3 {
-			e, err := a.Entity(w.within(time.Minute), leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: "default", ID: drum.Key(fmt.Sprint("drum-", i)).ID()}, State: true})
+			e, err := a.Entity(w.within(time.Minute), api.EntityStatusRequest{Entity: api.InstanceRef{Hub: "default", ID: drum.Key(fmt.Sprint("drum-", i)).ID()}, State: true})
 			if err != nil || e.Backlog != 0 || len(e.State) < 4 {
 				t.Errorf("the drum: %+v %s; %v", e, e.State, err)
 			}

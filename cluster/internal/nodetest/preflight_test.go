@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // guarded is a cluster with preflight. The program "wrong" does not fit its orders.
@@ -53,7 +54,7 @@ func (g *guarded) finish(ids ...string) {
 	g.t.Helper()
 	for _, id := range ids {
 		g.proceed(id)
-		in, err := g.nodes["a"].Wait(g.within(time.Minute), leader.WaitRequest{Instance: refOf(id), Ended: true})
+		in, err := g.nodes["a"].Wait(g.within(time.Minute), api.WaitRequest{Instance: refOf(id), Ended: true})
 		if err != nil || in.Status != history.Completed {
 			g.t.Fatalf("%s: %v; %+v", id, err, g.status(g.nodes["a"], refOf(id)))
 		}
@@ -106,7 +107,7 @@ func TestPreflightPassesLater(t *testing.T) {
 		g.finish(g.orders...)
 		g.replace("wrong", "a")
 		g.notReady("a", "it would park 1 of")
-		if err := w.nodes["a"].Terminate(t.Context(), leader.TerminateRequest{Instance: elsewhere.Instance}); err != nil {
+		if err := w.nodes["a"].Terminate(t.Context(), api.TerminateRequest{Instance: elsewhere.Instance}); err != nil {
 			t.Fatal(err)
 		}
 		w.serving("a")
@@ -211,7 +212,7 @@ func TestTooLargeWhileWithheld(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		g := newGuarded(w)
 		g.replace("wrong", "a")
-		episode, err := w.nodes["a"].Executor.Episode(w.within(time.Minute), leader.EpisodeRequest{
+		episode, err := w.nodes["a"].Executor.Episode(w.within(time.Minute), contract.EpisodeRequest{
 			Name: standing.Name(), TooLarge: "far too much",
 			History: func(context.Context) ([]history.Event, error) { return nil, nil },
 			Arrived: []history.Event{

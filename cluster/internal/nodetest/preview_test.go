@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -219,7 +219,7 @@ func TestPreviewListsWhatARewindRunsAgain(t *testing.T) {
 			}
 			_, err := n.Changer.Apply(w.within(time.Minute), rewind, refOf(id), requestNow("rewind", id))
 			w.must(err)
-			if in, err := n.Wait(w.within(time.Minute), leader.WaitRequest{Instance: refOf(id), Ended: true}); err != nil || in.Status != history.Completed {
+			if in, err := n.Wait(w.within(time.Minute), api.WaitRequest{Instance: refOf(id), Ended: true}); err != nil || in.Status != history.Completed {
 				t.Fatalf("%s: %v, %v", id, in.Status, err)
 			}
 		}
@@ -272,7 +272,7 @@ func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		status := func(id string) string {
-			in, err := n.Status(w.within(time.Minute), leader.StatusRequest{Instance: refOf(id)})
+			in, err := n.Status(w.within(time.Minute), api.StatusRequest{Instance: refOf(id)})
 			if in.Status.Ended() {
 				in.Untaken = nil // it only lists an event that a job has raised too late
 			}
@@ -281,7 +281,7 @@ func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
 		each(func(id, plot string, _ history.Change) { w.launch(n, startOf(scene.Name(), id, plot)) })
 		each(func(id, _ string, c history.Change) {
 			if id[0] == '0' {
-				w.must(n.Suspend(w.within(time.Minute), leader.SuspendRequest{Instance: refOf(id)}))
+				w.must(n.Suspend(w.within(time.Minute), api.SuspendRequest{Instance: refOf(id)}))
 			}
 			before := status(id)
 			p := w.preview(id, c)
@@ -316,10 +316,10 @@ func TestPreviewConsequences(t *testing.T) {
 		purge := history.Change{Action: history.Purge, Recursive: true}
 		w.preview("waiting parent", purge, "1 sub-orchestration has not ended")
 		w.preview("grandparent", purge, "2 sub-orchestrations are deleted")
-		if purged, err := n.Purge(ctx, leader.PurgeRequest{Instance: refOf("grandparent")}, true); purged != 3 {
+		if purged, err := n.Purge(ctx, api.PurgeRequest{Instance: refOf("grandparent")}, true); purged != 3 {
 			t.Errorf("purged %d, %v", purged, err)
 		}
-		if _, err := n.Preview(ctx, refOf("grandparent"), purge); !errors.Is(err, leader.ErrNotFound) {
+		if _, err := n.Preview(ctx, refOf("grandparent"), purge); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("after the purge: %v", err)
 		}
 
@@ -330,7 +330,7 @@ func TestPreviewConsequences(t *testing.T) {
 		}{{9, "not a pending activity"}, {1, `Attempt 2 of "bad-later" begins when`}, {1, "not in a back-off"}} {
 			p, err := n.PreviewRetry(ctx, refOf("back-off"), c.task)
 			w.must(err)
-			err = n.RetryNow(ctx, leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: refOf("back-off"), TaskID: c.task}})
+			err = n.RetryNow(ctx, api.RetryNowRequest{Activity: api.PendingActivity{Instance: refOf("back-off"), TaskID: c.task}})
 			if !strings.Contains(fmt.Sprint(p), c.want) || (err == nil) != (p.Refusal == "") {
 				t.Errorf("preview %+v, want %q; the retry: %v", p, c.want, err)
 			}
@@ -347,7 +347,7 @@ func TestDescribeEntity(t *testing.T) {
 		w.launch(n, startOf(scene.Name(), "second", "locks"))
 		time.Sleep(time.Second)
 		for i := range 60 {
-			signal := leader.SignalRequest{Entity: stage, Operation: "add", Input: history.Payload(strings.Repeat(" ", 1000) + "1")}
+			signal := api.SignalRequest{Entity: stage, Operation: "add", Input: history.Payload(strings.Repeat(" ", 1000) + "1")}
 			w.must(n.Signal(ctx, signal))
 			signal.Input, signal.ScheduledTime = history.Payload(fmt.Sprint(i)), began.Add(time.Duration(60-i)*time.Hour)
 			w.must(n.Signal(ctx, signal))

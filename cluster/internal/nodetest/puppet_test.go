@@ -18,7 +18,6 @@ import (
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // puppet is a worker that does only what a test tells it.
@@ -201,7 +200,7 @@ func endAction(status history.Status, result string) *dt.OrchestratorAction {
 }
 
 // submit starts an orchestration by way of n1.
-func (w *testCluster) submit(req leader.StartRequest) leader.InstanceRef {
+func (w *testCluster) submit(req api.StartRequest) api.InstanceRef {
 	w.t.Helper()
 	if _, err := w.nodes["n1"].StartInstance(w.within(time.Minute), req); err != nil {
 		w.t.Fatal(err)
@@ -210,9 +209,9 @@ func (w *testCluster) submit(req leader.StartRequest) leader.InstanceRef {
 }
 
 // endsAs waits for the end of an instance, and checks it.
-func (w *testCluster) endsAs(ref leader.InstanceRef, status history.Status, output string) leader.Instance {
+func (w *testCluster) endsAs(ref api.InstanceRef, status history.Status, output string) api.Instance {
 	w.t.Helper()
-	in, err := w.nodes["n1"].Wait(w.within(20*time.Second), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+	in, err := w.nodes["n1"].Wait(w.within(20*time.Second), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 	if err != nil || in.Status != status || string(in.Output) != output {
 		w.t.Fatalf("%s is %v with %q and %+v (%v), want %v with %q", ref.ID, in.Status, in.Output, in.Failure, err, status, output)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -78,16 +78,16 @@ func TestPurgeLeavesNoByte(t *testing.T) {
 		w.run(w.nodes["a"], w.nodes["b"], startOf("chain", "other", 3))
 		for i := range 8 {
 			id := fmt.Sprint("s", i)
-			req := leader.PurgeRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)},
-				Identity: leader.RequestIdentity{ID: "purge " + id, Sent: time.Now()},
+			req := api.PurgeRequest{
+				Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(id)},
+				Identity: api.RequestIdentity{ID: "purge " + id, Sent: time.Now()},
 			}
 			for _, by := range []string{"a", "c"} { // the second request is a repetition
 				if purged, err := w.nodes[by].Purge(w.within(time.Minute), req, true); err != nil || purged != 2 {
 					t.Fatalf("purge of %s: %d purged, want 2: %v", id, purged, err)
 				}
 			}
-			if _, err := w.nodes["b"].Status(w.within(time.Minute), leader.StatusRequest{Instance: req.Instance}); !errors.Is(err, leader.ErrNotFound) {
+			if _, err := w.nodes["b"].Status(w.within(time.Minute), api.StatusRequest{Instance: req.Instance}); !errors.Is(err, api.ErrNotFound) {
 				t.Fatalf("status of %s after the purge: %v", id, err)
 			}
 		}
@@ -107,7 +107,7 @@ func TestPurgeLeavesNoByte(t *testing.T) {
 				t.Errorf("%s still has the payload in %s", name, strings.Join(files, ", "))
 			}
 		}
-		got, err := w.nodes["c"].Status(w.within(time.Minute), leader.StatusRequest{Instance: leader.InstanceRef{Hub: "default", ID: "other"}})
+		got, err := w.nodes["c"].Status(w.within(time.Minute), api.StatusRequest{Instance: api.InstanceRef{Hub: "default", ID: "other"}})
 		if err != nil || got.Status != history.Completed {
 			t.Errorf("an instance that was not purged: %v, %v", got.Status, err)
 		}

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestPurgeTreeThroughACrash: the leaders of some partitions are dead when a purge comes there. It waits for
@@ -23,7 +23,7 @@ func TestPurgeTreeThroughACrash(t *testing.T) {
 		w.run(a, a, startOf("tree", "root", branch{3, 4}))
 		const all = 1 + 3 + 9 + 27 + 81
 		w.crash("b")
-		req := leader.PurgeRequest{Instance: entityRef("root"), Identity: requestNow("purge", 1)}
+		req := api.PurgeRequest{Instance: entityRef("root"), Identity: requestNow("purge", 1)}
 		for _, by := range []string{"a", "c"} { // the second request is a repetition
 			if n, err := w.nodes[by].Purge(w.within(5*time.Minute), req, true); err != nil || n != all {
 				t.Errorf("%d purged, not %d: %v", n, all, err)
@@ -64,12 +64,12 @@ func TestEndDeepTree(t *testing.T) {
 			return hub.Open
 		}
 		w.until("all levels run", func() bool { return open() == levels })
-		if err := a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: entityRef("root"), Recurse: true}); err != nil {
+		if err := a.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: entityRef("root"), Recurse: true}); err != nil {
 			t.Fatal(err)
 		}
 		w.crash("b")
 		w.until("all have ended", func() bool { return open() == 0 })
-		req := leader.PurgeRequest{Instance: entityRef("root"), Identity: requestNow("purge", 1)}
+		req := api.PurgeRequest{Instance: entityRef("root"), Identity: requestNow("purge", 1)}
 		if n, err := c.Purge(w.within(5*time.Minute), req, true); err != nil || n != levels {
 			t.Errorf("%d purged, not %d: %v", n, levels, err)
 		}
@@ -106,18 +106,18 @@ func TestPurgeTreeAfterRewind(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, want := range []history.Status{history.Failed, history.Completed} {
-			in, err := a.Wait(w.within(time.Hour), leader.WaitRequest{Instance: start.Instance, Ended: true})
+			in, err := a.Wait(w.within(time.Hour), api.WaitRequest{Instance: start.Instance, Ended: true})
 			if err != nil || in.Status != want {
 				t.Fatalf("it is %v, %v", in.Status, err)
 			}
 			if want == history.Failed {
 				broken.Store(false)
-				if err := a.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: start.Instance}); err != nil {
+				if err := a.Rewind(w.within(time.Minute), api.RewindRequest{Instance: start.Instance}); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
-		if n, err := a.Purge(w.within(time.Minute), leader.PurgeRequest{Instance: start.Instance}, true); n != 2 || err != nil {
+		if n, err := a.Purge(w.within(time.Minute), api.PurgeRequest{Instance: start.Instance}, true); n != 2 || err != nil {
 			t.Errorf("%d instances were purged, %v; want the order and its parcel", n, err)
 		}
 	})

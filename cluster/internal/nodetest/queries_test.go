@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 var (
@@ -51,7 +52,7 @@ func bindAsked(r *reprise.Registry) {
 // ask asks an instance by way of a node.
 func (w *testCluster) ask(n *testNode, id, query string) (int, error) {
 	w.t.Helper()
-	a, err := n.Query(w.within(time.Minute), leader.QueryRequest{Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)}, Name: query})
+	a, err := n.Query(w.within(time.Minute), api.QueryRequest{Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(id)}, Name: query})
 	if err != nil {
 		return 0, err
 	}
@@ -88,7 +89,7 @@ func TestQueriesThroughCrashes(t *testing.T) {
 			case 25:
 				w.crash("c")
 			}
-			raise := leader.RaiseRequest{Instance: req.Instance, Name: "item", Data: history.Payload("1"), Identity: leader.RequestIdentity{ID: "e" + string(rune('A'+i)), Sent: time.Now()}}
+			raise := api.RaiseRequest{Instance: req.Instance, Name: "item", Data: history.Payload("1"), Identity: api.RequestIdentity{ID: "e" + string(rune('A'+i)), Sent: time.Now()}}
 			if err := w.nodes["a"].Raise(w.within(time.Minute), raise); err != nil {
 				t.Fatalf("raise %d: %v", i, err)
 			}
@@ -102,13 +103,13 @@ func TestQueriesThroughCrashes(t *testing.T) {
 		if got, err := w.ask(w.nodes["a"], "s", "sum"); got != count || err != nil {
 			t.Errorf("after the end: %d, %v", got, err)
 		}
-		if _, err := w.ask(w.nodes["a"], "s", "nonsense"); !errors.Is(err, leader.ErrNoHandler) || !strings.Contains(err.Error(), "it handles even, sum") {
+		if _, err := w.ask(w.nodes["a"], "s", "nonsense"); !errors.Is(err, contract.ErrNoHandler) || !strings.Contains(err.Error(), "it handles even, sum") {
 			t.Errorf("a query that nothing handles: %v", err)
 		}
-		if _, err := w.ask(w.nodes["a"], "nobody", "sum"); !errors.Is(err, leader.ErrNotFound) {
+		if _, err := w.ask(w.nodes["a"], "nobody", "sum"); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("nobody: %v", err)
 		}
-		in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: req.Instance})
+		in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: req.Instance})
 		if err != nil || in.HistoryEvents > 2*count+4 {
 			t.Errorf("%d events of history for %d items, %v", in.HistoryEvents, count, err)
 		}
@@ -124,13 +125,13 @@ func TestQueryOfWhatTheServerEnded(t *testing.T) {
 		n := w.nodes["a"]
 		for _, c := range []struct {
 			id, says string
-			end      func(leader.InstanceRef) error
+			end      func(api.InstanceRef) error
 		}{
-			{"c", "canceled before it began: a mistake", func(ref leader.InstanceRef) error {
-				return n.Cancel(w.within(time.Minute), leader.CancelRequest{Instance: ref, Reason: "a mistake"})
+			{"c", "canceled before it began: a mistake", func(ref api.InstanceRef) error {
+				return n.Cancel(w.within(time.Minute), api.CancelRequest{Instance: ref, Reason: "a mistake"})
 			}},
-			{"t", "terminated before", func(ref leader.InstanceRef) error {
-				return n.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref})
+			{"t", "terminated before", func(ref api.InstanceRef) error {
+				return n.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: ref})
 			}},
 		} {
 			req := startOf("adder", c.id, 3)
@@ -141,7 +142,7 @@ func TestQueryOfWhatTheServerEnded(t *testing.T) {
 			if err := c.end(req.Instance); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := w.ask(n, c.id, "sum"); !errors.Is(err, leader.ErrNoHandler) || !strings.Contains(err.Error(), c.says) {
+			if _, err := w.ask(n, c.id, "sum"); !errors.Is(err, contract.ErrNoHandler) || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("%q: %v", c.says, err)
 			}
 		}
@@ -161,7 +162,7 @@ func TestQueryOnAnotherNode(t *testing.T) {
 			if _, err := w.nodes["b"].StartInstance(w.within(time.Minute), req); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := w.nodes["b"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: req.Instance}); err != nil {
+			if _, err := w.nodes["b"].Wait(w.within(time.Minute), api.WaitRequest{Instance: req.Instance}); err != nil {
 				t.Fatal(err)
 			}
 			if got, err := w.ask(w.nodes["c"], id, "sum"); got != -7 || err != nil {
@@ -172,11 +173,11 @@ func TestQueryOnAnotherNode(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var err error
-		for ctx.Err() == nil && !errors.Is(err, leader.ErrUnbound) { // until its death is known
+		for ctx.Err() == nil && !errors.Is(err, contract.ErrUnbound) { // until its death is known
 			time.Sleep(100 * time.Millisecond)
 			_, err = w.ask(w.nodes["c"], "r1", "sum")
 		}
-		if !errors.Is(err, leader.ErrUnbound) {
+		if !errors.Is(err, contract.ErrUnbound) {
 			t.Errorf("nobody binds it: %v", err)
 		}
 	})

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const runsInOrder = 12
@@ -69,7 +69,7 @@ func TestQueueKeepsTheOrderOfStarts(t *testing.T) {
 				w.three()
 				w.network.SetUsual(peer.Fault{MinDelay: time.Millisecond, MaxDelay: 20 * time.Millisecond})
 				end := func(id history.InstanceID) (history.Status, time.Time) {
-					in, err := w.nodes["a"].Wait(w.within(5*time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: history.DefaultTaskHub, ID: id}, Ended: true})
+					in, err := w.nodes["a"].Wait(w.within(5*time.Minute), api.WaitRequest{Instance: api.InstanceRef{Hub: history.DefaultTaskHub, ID: id}, Ended: true})
 					if err != nil {
 						t.Fatalf("%s: %v", id, err)
 					}
@@ -137,9 +137,9 @@ func TestQueueOrdersStartTimesAndRewoundChildren(t *testing.T) {
 				}
 				w.three()
 				w.network.SetUsual(peer.Fault{MinDelay: time.Millisecond, MaxDelay: 20 * time.Millisecond})
-				a, ref := w.nodes["a"], leader.InstanceRef{Hub: history.DefaultTaskHub, ID: "parent"}
+				a, ref := w.nodes["a"], api.InstanceRef{Hub: history.DefaultTaskHub, ID: "parent"}
 				w.mustStart(startOf(parent.Name(), "parent", name))
-				if _, err := a.Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil {
+				if _, err := a.Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil {
 					t.Fatal(err)
 				}
 				repaired.Store(true)
@@ -151,7 +151,7 @@ func TestQueueOrdersStartTimesAndRewoundChildren(t *testing.T) {
 				}
 				time.Sleep(time.Until(due) - time.Millisecond) // simulated; they fall due during the outage
 				w.crash("c")
-				if err := a.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}); err != nil {
+				if err := a.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref}); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(10 * time.Second) // simulated; until all are rewound
@@ -159,7 +159,7 @@ func TestQueueOrdersStartTimesAndRewoundChildren(t *testing.T) {
 					var before time.Time
 					for i := range runsInOrder {
 						ref.ID = orderedID(name, key, i)
-						switch in, err := a.Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); {
+						switch in, err := a.Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); {
 						case err != nil:
 							t.Fatalf("%s: %v", ref.ID, err)
 						case in.Status == history.Completed && in.Completed.After(before):

@@ -13,15 +13,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // changeQueue changes a queue through a node.
 func (w *testCluster) changeQueue(by string, c history.QueueChange) history.QueueState {
 	w.t.Helper()
-	q, err := w.nodes[by].ChangeQueue(w.t.Context(), "default", c, leader.RequestIdentity{})
+	q, err := w.nodes[by].ChangeQueue(w.t.Context(), "default", c, api.RequestIdentity{})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -33,12 +33,12 @@ func TestQueuesAreChangedThroughAnyNode(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.three()
 		a := w.nodes["a"]
-		pause, who := history.QueueChange{Queue: "q0", Paused: new(true)}, leader.RequestIdentity{ID: "pause", Sent: time.Now()}
+		pause, who := history.QueueChange{Queue: "q0", Paused: new(true)}, api.RequestIdentity{ID: "pause", Sent: time.Now()}
 		for name, n := range w.nodes {
-			if _, err := n.ChangeQueue(t.Context(), "default", pause, leader.RequestIdentity{}); !errors.Is(err, leader.ErrNotFound) {
+			if _, err := n.ChangeQueue(t.Context(), "default", pause, api.RequestIdentity{}); !errors.Is(err, api.ErrNotFound) {
 				t.Errorf("the pause of an unknown queue through %s: %v", name, err)
 			}
-			if _, err := n.Queue(t.Context(), "default", history.QueueQuery{Queue: "q0", Key: new("\x00")}); !errors.Is(err, leader.ErrInvalid) {
+			if _, err := n.Queue(t.Context(), "default", history.QueueQuery{Queue: "q0", Key: new("\x00")}); !errors.Is(err, api.ErrInvalid) {
 				t.Errorf("an invalid key through %s: %v", name, err)
 			}
 		}
@@ -72,7 +72,7 @@ func TestRefusalsAndEvictionsAreCounted(t *testing.T) {
 		for i, whenFull := range []history.WhenFull{history.FullRefuses, history.FullRefuses, history.FullRefuses, history.FullCancelsOldest} {
 			req := startOf("list", fmt.Sprint("run-", i), collection{Want: 1})
 			req.Queue = &history.QueueEntry{Queue: "runs", Limits: &history.QueueLimits{PerKey: 1, MaxWaiting: 9, WhenFull: whenFull}}
-			if _, err := a.StartInstance(w.within(time.Minute), req); errors.Is(err, leader.ErrQueueFull) != (i == 1 || i == 2) {
+			if _, err := a.StartInstance(w.within(time.Minute), req); errors.Is(err, api.ErrQueueFull) != (i == 1 || i == 2) {
 				t.Fatalf("start %d: %v", i, err)
 			}
 		}
@@ -115,7 +115,7 @@ func TestFlowIsChangedAfterAPausedRestore(t *testing.T) {
 		w.ready()
 		w.changeQueue("x", history.QueueChange{Queue: "runs", Key: new("shut"), Paused: new(true)})
 		w.changeQueue("x", history.QueueChange{Queue: "runs", PerKey: new(2)})
-		if _, err := x.ChangeLimiter(t.Context(), "default", history.LimiterChange{Limiter: "provider", Hold: true}, leader.RequestIdentity{}); err != nil {
+		if _, err := x.ChangeLimiter(t.Context(), "default", history.LimiterChange{Limiter: "provider", Hold: true}, api.RequestIdentity{}); err != nil {
 			t.Errorf("the hold of a limiter: %v", err)
 		}
 		want := func(open, shut history.Status) {
@@ -143,7 +143,7 @@ func TestQueueIsExplainedAndDeleted(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.three()
 		a := w.nodes["a"]
-		var last leader.InstanceRef
+		var last api.InstanceRef
 		for i := range 5 {
 			req := startOf("list", fmt.Sprint("run-", i), collection{Want: 1})
 			req.Queue = &history.QueueEntry{Queue: "runs", Key: "acme", Limits: &history.QueueLimits{PerKey: 2}}
@@ -170,7 +170,7 @@ func TestQueueIsExplainedAndDeleted(t *testing.T) {
 		if holding != 2 || waiting != 3 {
 			t.Errorf("the metrics count %v holders and %v waiters", holding, waiting)
 		}
-		if _, err := a.ChangeQueue(t.Context(), "default", history.QueueChange{Queue: "runs", Delete: true}, leader.RequestIdentity{}); !errors.Is(err, leader.ErrInvalid) {
+		if _, err := a.ChangeQueue(t.Context(), "default", history.QueueChange{Queue: "runs", Delete: true}, api.RequestIdentity{}); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("the deletion of a queue with runs: %v", err)
 		}
 		if err := a.DeleteTaskHub(t.Context(), "default"); err != nil {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A run on each node is stopped, while its function runs on in a Go worker at node c.
@@ -66,13 +66,13 @@ func (c strayCase) run(t *testing.T, w *testCluster) {
 	}
 	w.three()
 	g := w.goWorker("w1", "c", r)
-	start := func(key int, id string, d time.Duration) leader.InstanceRef {
+	start := func(key int, id string, d time.Duration) api.InstanceRef {
 		req := startOf(job.Name(), id, d)
 		req.Queue = &history.QueueEntry{Queue: "waits", Key: fmt.Sprint(key), Limits: new(orderedQueues[c.limits].Limits())}
 		w.mustStart(req)
 		return req.Instance
 	}
-	var old, next []leader.InstanceRef
+	var old, next []api.InstanceRef
 	began := time.Now()
 	for key, node := range []string{"a", "b", "c"} {
 		old = append(old, start(key, w.idLedBy(node, "old"), takes))
@@ -82,7 +82,7 @@ func (c strayCase) run(t *testing.T, w *testCluster) {
 		if next = append(next, start(key, fmt.Sprint("next", key), 0)); c.limits == "cancels" {
 			continue
 		}
-		if err := w.nodes["a"].Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}); err != nil {
+		if err := w.nodes["a"].Terminate(w.within(time.Minute), api.TerminateRequest{Instance: ref}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,7 +92,7 @@ func (c strayCase) run(t *testing.T, w *testCluster) {
 		c.fault(w, g)
 	}
 	for _, ref := range next {
-		in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true})
+		in, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +127,7 @@ func TestQueueWaitsForFunctionsThatOutliveAllNodes(t *testing.T) {
 		w.ready()
 		g := w.goWorker("w1", "a", r)
 		old, next := startOf(job.Name(), "old", true), startOf(job.Name(), "next", false)
-		for _, req := range []leader.StartRequest{old, next} {
+		for _, req := range []api.StartRequest{old, next} {
 			req.Queue = &history.QueueEntry{Queue: "waits", Key: "k", Limits: new(orderedQueues["waits"].Limits())}
 			w.mustStart(req)
 		}
@@ -138,10 +138,10 @@ func TestQueueWaitsForFunctionsThatOutliveAllNodes(t *testing.T) {
 		a := w.start("a", 1)
 		w.ready()
 		pass(2 * time.Second)
-		if err := a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: old.Instance}); err != nil {
+		if err := a.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: old.Instance}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.Wait(w.within(time.Minute), leader.WaitRequest{Instance: next.Instance, Ended: true}); err != nil || runs.Load() {
+		if _, err := a.Wait(w.within(time.Minute), api.WaitRequest{Instance: next.Instance, Ended: true}); err != nil || runs.Load() {
 			t.Errorf("the next run has ended with %v; the function still runs: %v", err, runs.Load())
 		}
 		pass(history.QueueGrace)
@@ -163,7 +163,7 @@ func TestQueueWaitsForAnotherSDKAfterAllNodesRestart(t *testing.T) {
 		w.ready()
 		p := w.puppet("a", workers.Hello{})
 		old, next := startOf("job", "old", true), startOf("job", "next", false)
-		for _, req := range []leader.StartRequest{old, next} {
+		for _, req := range []api.StartRequest{old, next} {
 			req.Queue = &history.QueueEntry{Queue: "waits", Key: "k", Limits: new(orderedQueues["waits"].Limits())}
 			w.mustStart(req)
 		}
@@ -173,7 +173,7 @@ func TestQueueWaitsForAnotherSDKAfterAllNodesRestart(t *testing.T) {
 		crashed, a := time.Now(), w.start("a", 1)
 		w.ready()
 		pass(2 * time.Second)
-		p.must(a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: old.Instance}))
+		p.must(a.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: old.Instance}))
 		if waited := w.end("a", next.Instance).Completed.Sub(crashed); waited < history.QueueGrace {
 			t.Errorf("the next run has ended %v of simulated time after the crash", waited)
 		}

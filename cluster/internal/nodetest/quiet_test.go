@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
@@ -80,7 +81,7 @@ func TestNodeGetsWorkAfterThatOfOtherLeaders(t *testing.T) {
 
 // overtakeAnswer moves the partition of an instance from a to c, while the answer of a to what b sends is on its way.
 // So the survey of the new leader reaches b first.
-func overtakeAnswer(w *testCluster, ref leader.InstanceRef, send func()) {
+func overtakeAnswer(w *testCluster, ref api.InstanceRef, send func()) {
 	from, to := w.nodes["a"], w.nodes["c"]
 	p, _ := from.Router.PartitionOf(ref)
 	w.network.SetLink("a", "b", peer.Fault{MinDelay: 100 * time.Millisecond, MaxDelay: 100 * time.Millisecond})
@@ -149,7 +150,7 @@ type quietRun struct {
 	names    []string
 	worker   *puppet
 	workerAt string
-	refs     []leader.InstanceRef
+	refs     []api.InstanceRef
 }
 
 func oneOf[T any](rng *rand.Rand, all ...T) T { return all[rng.IntN(len(all))] }
@@ -223,15 +224,15 @@ func (q *quietRun) step() {
 	switch n := q.nodes[name]; q.rng.IntN(13) {
 	case 0:
 		q.t.Log("suspend and resume", ref.ID)
-		err := n.Suspend(ctx, leader.SuspendRequest{Instance: ref})
+		err := n.Suspend(ctx, api.SuspendRequest{Instance: ref})
 		q.pause(oneOf(q.rng, 1, 500*time.Millisecond))
-		if err := errors.Join(err, n.Resume(ctx, leader.ResumeRequest{Instance: ref})); err != nil {
+		if err := errors.Join(err, n.Resume(ctx, api.ResumeRequest{Instance: ref})); err != nil {
 			q.t.Fatal(err)
 		}
 	case 1:
-		q.t.Log("terminate", ref.ID, n.Terminate(ctx, leader.TerminateRequest{Instance: ref})) // it may have ended
+		q.t.Log("terminate", ref.ID, n.Terminate(ctx, api.TerminateRequest{Instance: ref})) // it may have ended
 	case 2:
-		q.t.Log("cancel", ref.ID, n.Cancel(ctx, leader.CancelRequest{Instance: ref}))
+		q.t.Log("cancel", ref.ID, n.Cancel(ctx, api.CancelRequest{Instance: ref}))
 	case 3:
 		q.t.Log("hand over", name)
 		n.HandOver(ctx)

@@ -21,13 +21,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // No program of this tree works below level 7. So these tests lower the level in the layout of running nodes, which
@@ -160,7 +160,7 @@ func TestOldClusterRisesWithoutItsDeadNode(t *testing.T) {
 			w.start("b", 0)
 			w.ready()
 			haveLevel(w, older)
-			if err := a.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: open.Instance, Name: item.Name(), Data: history.Payload("1")}); err != nil {
+			if err := a.Raise(w.within(time.Minute), api.RaiseRequest{Instance: open.Instance, Name: item.Name(), Data: history.Payload("1")}); err != nil {
 				t.Fatal(err)
 			}
 			w.endsSoon(open.Instance)

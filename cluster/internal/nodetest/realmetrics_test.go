@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // dashboardQueries returns the queries of the dashboard, with the variables replaced as Grafana does. A legend is
@@ -104,7 +104,7 @@ func countedEverywhere(w *testCluster) string {
 func addFlowControl(w *testCluster) {
 	for i := range 12 {
 		w.changeQueue("n1", history.QueueChange{Queue: fmt.Sprint("q", i), InAll: new(1)})
-		if _, err := w.nodes["n1"].ChangeLimiter(w.t.Context(), "default", history.LimiterChange{Limiter: fmt.Sprint("l", i)}, leader.RequestIdentity{}); err != nil {
+		if _, err := w.nodes["n1"].ChangeLimiter(w.t.Context(), "default", history.LimiterChange{Limiter: fmt.Sprint("l", i)}, api.RequestIdentity{}); err != nil {
 			w.t.Fatal(err)
 		}
 	}

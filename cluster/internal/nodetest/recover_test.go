@@ -19,7 +19,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
@@ -74,7 +73,7 @@ func (w *testCluster) written(count int) {
 func (w *testCluster) complete(by *testNode, count int) {
 	w.t.Helper()
 	for i := range count {
-		in, err := by.Status(w.within(time.Minute), leader.StatusRequest{Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}})
+		in, err := by.Status(w.within(time.Minute), api.StatusRequest{Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("x", i))}})
 		if err != nil || in.Status != history.Completed {
 			w.t.Fatalf("x%d: %+v, %v", i, in, err)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
@@ -125,7 +126,7 @@ func TestRestoreIntoOtherPartitions(t *testing.T) {
 				outputs[begin("tree", 100+i, branch{60, 1})] = "60"
 			}
 			pass(30 * time.Millisecond)
-			reader := leader.StreamRequest{Instance: refOf(streams[round]), Stream: counted.Name(), Wait: true}
+			reader := api.StreamRequest{Instance: refOf(streams[round]), Stream: counted.Name(), Wait: true}
 			page, err := n.ReadStream(w.within(time.Minute), reader)
 			if err != nil || len(page.Items) == 0 {
 				t.Fatalf("read %+v: %v", page, err)
@@ -214,7 +215,7 @@ func checkEachTimeRanOnce(w *testCluster, n *testNode, name string, every time.D
 	pass(10 * time.Second) // until the last run has ended
 	view, err := n.Schedule(w.within(time.Minute), "default", name)
 	var times []time.Time
-	err = errors.Join(err, json.Unmarshal(w.settled(n, logbook.Key("").ID(), func(leader.Entity) bool { return true }).State, &times))
+	err = errors.Join(err, json.Unmarshal(w.settled(n, logbook.Key("").ID(), func(api.Entity) bool { return true }).State, &times))
 	if err != nil || len(times) != int(view.Started) || len(view.Running) > 0 {
 		w.t.Fatalf("%d times are noted of %+v: %v", len(times), view, err)
 	}
@@ -330,7 +331,7 @@ func TestTokenOfOtherPartitionsIsRefused(t *testing.T) {
 		n = w.redeal(backup, cluster.RestoreConfig{Partitions: cluster.MaxPartitions, Resume: true})
 		_, err = n.Entities(t.Context(), rest)
 		_, other := n.FailedSignals(t.Context(), manage.FailedSignalsQuery{Hub: "default", Token: first.Token})
-		if !errors.Is(err, leader.ErrInvalid) || !errors.Is(other, leader.ErrInvalid) {
+		if !errors.Is(err, api.ErrInvalid) || !errors.Is(other, api.ErrInvalid) {
 			t.Errorf("with more partitions: %v; %v", err, other)
 		}
 		if list, err := n.Entities(t.Context(), cluster.EntitiesQuery{Hub: "default"}); err != nil || len(list.Entities) != accounts {

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/httpapi"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -83,7 +83,7 @@ func startExports(w *testCluster, modes ...string) {
 func showsReleases(w *testCluster, id, want string) {
 	w.t.Helper()
 	in := w.status(w.nodes["n3"], refOf(id))
-	drawn, err := w.nodes["n3"].Timeline(w.within(time.Minute), leader.TimelineRequest{Instance: in.Ref})
+	drawn, err := w.nodes["n3"].Timeline(w.within(time.Minute), api.TimelineRequest{Instance: in.Ref})
 	got := fmt.Sprintf("%v %s%v", in.Status, in.Release, in.OtherReleases)
 	for _, row := range drawn.Rows {
 		for _, s := range row.Segments {
@@ -108,7 +108,7 @@ func countsForRelease(w *testCluster, release string, want int64) {
 func (w *testCluster) rewindRelease(release string) (int64, error) {
 	return w.nodes["n3"].StartJob(w.within(time.Minute), manage.JobRequest{
 		ID: "repair", Execution: history.ExecutionID(strings.Repeat("a", 32)), Hub: "default", Filter: history.Filter{Release: release},
-		Change: history.Change{Action: history.Rewind}, Identity: leader.RequestIdentity{ID: "repair", Sent: time.Now()},
+		Change: history.Change{Action: history.Rewind}, Identity: api.RequestIdentity{ID: "repair", Sent: time.Now()},
 	})
 }
 
@@ -133,7 +133,7 @@ func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
 		countsForRelease(w, "ba", 0)
 
 		w.exporter("v3", bindExportStep)
-		if _, err := w.rewindRelease("\n"); !errors.Is(err, leader.ErrInvalid) {
+		if _, err := w.rewindRelease("\n"); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("a job for a blank release: %v", err)
 		}
 		if n, err := w.rewindRelease("bad\r\n"); n != 4 || err != nil {
@@ -251,7 +251,7 @@ func TestANearlyRightNameOfAReleaseIsNoticed(t *testing.T) {
 			t.Errorf("the troubles are %+v: %v", o.Troubles, err)
 		}
 		err = s.liveNode().WithdrawRelease(s.within(time.Minute), "default", "0123abc", false)
-		if !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), "0123abcd0123") {
+		if !errors.Is(err, api.ErrInvalid) || !strings.Contains(err.Error(), "0123abcd0123") {
 			t.Errorf("the withdrawal: %v", err)
 		}
 		s.withdraw("0123abcd0123", false)

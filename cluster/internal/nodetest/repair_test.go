@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // An operator ends the back-off of one activity, and gives another one its result, by way of any
@@ -28,18 +28,18 @@ func TestRepairActivities(t *testing.T) {
 		w.three()
 		ref := w.begin("b", 2)
 		w.until("both are in a back-off", func() bool {
-			in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+			in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 			return err == nil && strings.Count(strings.Join(in.Waiting, "\n"), "the bank is closed") == 2
 		})
 		w.crash("b")
 		bankWorks.write("yes")
-		activity := func(task int32) leader.PendingActivity { return leader.PendingActivity{Instance: ref, TaskID: task} }
-		who := leader.RequestIdentity{ID: "r", Sent: time.Now()}
-		if err := w.nodes["a"].RetryNow(w.within(time.Minute), leader.RetryNowRequest{Activity: activity(1), Identity: who}); err != nil {
+		activity := func(task int32) api.PendingActivity { return api.PendingActivity{Instance: ref, TaskID: task} }
+		who := api.RequestIdentity{ID: "r", Sent: time.Now()}
+		if err := w.nodes["a"].RetryNow(w.within(time.Minute), api.RetryNowRequest{Activity: activity(1), Identity: who}); err != nil {
 			t.Fatal(err)
 		}
 		who.ID = "s"
-		if err := w.nodes["c"].Resolve(w.within(time.Minute), leader.ResolveRequest{Activity: activity(2), Result: history.Payload(`"by hand"`), Identity: who}); err != nil {
+		if err := w.nodes["c"].Resolve(w.within(time.Minute), api.ResolveRequest{Activity: activity(2), Result: history.Payload(`"by hand"`), Identity: who}); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
@@ -48,8 +48,8 @@ func TestRepairActivities(t *testing.T) {
 		}
 		for _, n := range []string{"a", "c"} {
 			who.ID = "late " + n
-			err := w.nodes[n].RetryNow(w.within(time.Minute), leader.RetryNowRequest{Activity: activity(1), Identity: who})
-			if !errors.Is(err, leader.ErrStale) || !strings.Contains(err.Error(), "it is not pending") {
+			err := w.nodes[n].RetryNow(w.within(time.Minute), api.RetryNowRequest{Activity: activity(1), Identity: who})
+			if !errors.Is(err, api.ErrStale) || !strings.Contains(err.Error(), "it is not pending") {
 				t.Errorf("by way of %s: %v", n, err)
 			}
 		}

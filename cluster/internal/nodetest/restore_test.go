@@ -19,7 +19,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // backUp takes a backup by way of a node. It returns how many messages between partitions were on
@@ -106,13 +105,13 @@ func TestRestore(t *testing.T) {
 		w.start("b", 3)
 		w.start("c", 3)
 		w.ready()
-		start := func(n *testNode, req leader.StartRequest) error {
+		start := func(n *testNode, req api.StartRequest) error {
 			_, err := n.StartInstance(w.within(time.Minute), req)
 			return err
 		}
 		raise := func(n *testNode, id string, number int) {
 			t.Helper()
-			err := n.Raise(w.within(time.Minute), leader.RaiseRequest{
+			err := n.Raise(w.within(time.Minute), api.RaiseRequest{
 				Instance: entityRef(history.InstanceID(id)), Name: "item", Data: history.Payload(fmt.Sprint(number)), Identity: requestNow(id, number),
 			})
 			if err != nil {
@@ -127,7 +126,7 @@ func TestRestore(t *testing.T) {
 			"daring": "true", "nap": `"awake"`, "jobs": `["done"]`, "list": "[1,2,3,4,5,6,7,8,9]", "holdup": "",
 		}
 		known := startOf("daring", "daring", nil)
-		for _, req := range []leader.StartRequest{
+		for _, req := range []api.StartRequest{
 			known, startOf("nap", "nap", 10*time.Minute), startOf("jobs", "jobs", 1), startOf("list", "list", collection{Want: 9}), startOf("holdup", "holdup", accounts),
 		} {
 			if err := start(old, req); err != nil {
@@ -177,22 +176,22 @@ func TestRestore(t *testing.T) {
 		if _, err := w.tryStart("a", 3); !errors.Is(err, cluster.ErrOtherCluster) {
 			t.Errorf("an old node comes back: %v", err)
 		}
-		if err := start(x, late); !errors.Is(err, leader.ErrRequestExpired) {
+		if err := start(x, late); !errors.Is(err, api.ErrRequestExpired) {
 			t.Errorf("a request that the old cluster has executed after the backup: %v", err)
 		}
 		if err := start(x, known); err != nil {
 			t.Errorf("a request that the old cluster has answered before the backup: %v", err)
 		}
 		w.until("the activity waits for its third token", func() bool {
-			in, err := x.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef("jobs")})
+			in, err := x.Status(w.within(time.Minute), api.StatusRequest{Instance: entityRef("jobs")})
 			return err == nil && len(tokens.read()) == 3 && strings.Contains(strings.Join(in.Waiting, "\n"), "waits for completion by token")
 		})
-		for i, want := range []error{leader.ErrStale, leader.ErrStale, nil} {
+		for i, want := range []error{api.ErrStale, api.ErrStale, nil} {
 			token, err := history.ParseAttemptToken(tokens.read()[i])
 			if err != nil {
 				t.Fatal(err)
 			}
-			err = x.CompleteActivity(w.within(time.Minute), leader.CompleteRequest{Token: token, Result: history.Payload(`"done"`), Identity: requestNow("token ", i)})
+			err = x.CompleteActivity(w.within(time.Minute), api.CompleteRequest{Token: token, Result: history.Payload(`"done"`), Identity: requestNow("token ", i)})
 			if !errors.Is(err, want) {
 				t.Errorf("complete by the token of cluster %d: %v, not %v", i, err, want)
 			}
@@ -219,7 +218,7 @@ func TestRestore(t *testing.T) {
 		}
 		raise(y, "holdup", 1)
 		for id, want := range running {
-			in, err := y.Wait(w.within(2*time.Hour), leader.WaitRequest{Instance: entityRef(history.InstanceID(id)), Ended: true, Payloads: true})
+			in, err := y.Wait(w.within(2*time.Hour), api.WaitRequest{Instance: entityRef(history.InstanceID(id)), Ended: true, Payloads: true})
 			if err != nil || in.Status != history.Completed || !strings.Contains(string(in.Output), want) {
 				t.Errorf("%s is %v with %s, not %s: %v, %+v", id, in.Status, in.Output, want, err, in.Failure)
 			}
@@ -324,13 +323,13 @@ func TestRestoreWithWrongClock(t *testing.T) {
 		x := w.start("x", 1)
 		w.ready()
 		time.Sleep(20 * time.Minute)
-		in, err := x.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef("nap")})
+		in, err := x.Status(w.within(time.Minute), api.StatusRequest{Instance: entityRef("nap")})
 		if err != nil || in.Status != history.Running {
 			t.Errorf("a timer of 30 minutes, after 20: %v, %v", in.Status, err)
 		}
 		req := startOf("chain", "new", 1)
 		_, err = x.StartInstance(w.within(time.Minute), req)
-		var expired *leader.ExpiredError
+		var expired *api.ExpiredError
 		if !errors.As(err, &expired) {
 			t.Fatalf("a request from before the restore: %v", err)
 		}
@@ -361,7 +360,7 @@ func TestSlowRestore(t *testing.T) {
 		for i := range 20 {
 			req := startOf("chain", fmt.Sprint("late", i), 1)
 			req.Identity.Sent = late
-			if _, err := x.StartInstance(w.within(time.Minute), req); !errors.Is(err, leader.ErrRequestExpired) {
+			if _, err := x.StartInstance(w.within(time.Minute), req); !errors.Is(err, api.ErrRequestExpired) {
 				t.Errorf("a request that was sent during the restore: %v", err)
 			}
 		}

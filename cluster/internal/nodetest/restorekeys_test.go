@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
@@ -24,7 +25,6 @@ import (
 	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // remittance pays one invoice for a run of the orchestrator payables.
@@ -181,9 +181,9 @@ func (p payer) encode(text string) history.Payload {
 
 func (p payer) begin(n *testNode, id, way string) {
 	p.t.Helper()
-	_, err := n.StartInstance(p.within(time.Minute), leader.StartRequest{
+	_, err := n.StartInstance(p.within(time.Minute), api.StartRequest{
 		Instance: entityRef(history.InstanceID(id)), Execution: history.ExecutionID(rand.Text()), Name: payables.Name(), Input: p.encode(way),
-		Identity: requestNow(rand.Text()), Reuse: leader.DefaultReuse(), RandomID: id == "random",
+		Identity: requestNow(rand.Text()), Reuse: api.DefaultReuse(), RandomID: id == "random",
 	})
 	if err != nil {
 		p.t.Fatal(err)
@@ -193,7 +193,7 @@ func (p payer) begin(n *testNode, id, way string) {
 func (p payer) send(n *testNode, id string, invoices ...string) {
 	p.t.Helper()
 	for _, invoice := range invoices {
-		req := leader.RaiseRequest{Instance: entityRef(history.InstanceID(id)), Name: invoiced.Name(), Data: p.encode(invoice), Identity: requestNow(rand.Text())}
+		req := api.RaiseRequest{Instance: entityRef(history.InstanceID(id)), Name: invoiced.Name(), Data: p.encode(invoice), Identity: requestNow(rand.Text())}
 		if err := n.Raise(p.within(time.Minute), req); err != nil {
 			p.t.Fatal(err)
 		}
@@ -204,14 +204,14 @@ func (p payer) send(n *testNode, id string, invoices ...string) {
 func (p payer) finish(n *testNode, id string, invoices ...string) {
 	p.t.Helper()
 	p.send(n, id, append(invoices, "end")...)
-	if in, err := n.Wait(p.within(time.Minute), leader.WaitRequest{Instance: entityRef(history.InstanceID(id)), Ended: true}); err != nil || in.Status != history.Completed {
+	if in, err := n.Wait(p.within(time.Minute), api.WaitRequest{Instance: entityRef(history.InstanceID(id)), Ended: true}); err != nil || in.Status != history.Completed {
 		p.t.Fatalf("%s is %v: %v, %v", id, in.Status, in.Failure, err)
 	}
 }
 
 func (p payer) purge(n *testNode, id string) {
 	p.t.Helper()
-	if _, err := n.Purge(p.within(time.Minute), leader.PurgeRequest{Instance: entityRef(history.InstanceID(id)), Identity: requestNow(rand.Text())}, true); err != nil {
+	if _, err := n.Purge(p.within(time.Minute), api.PurgeRequest{Instance: entityRef(history.InstanceID(id)), Identity: requestNow(rand.Text())}, true); err != nil {
 		p.t.Fatal(err)
 	}
 	time.Sleep(time.Second)
@@ -405,8 +405,8 @@ func TestWaitForRepairTakesNoKeyFromLaterCalls(t *testing.T) {
 		p.send(n, "fees", "1")
 		time.Sleep(time.Minute) // simulated; the step waits for a repair
 		isBack.Store(true)
-		waiting := leader.PendingActivity{Instance: entityRef("fees"), TaskID: *w.status(n, entityRef("fees")).Causes[0].Task}
-		if err := n.RetryNow(p.within(time.Minute), leader.RetryNowRequest{Activity: waiting, Identity: requestNow("retry")}); err != nil {
+		waiting := api.PendingActivity{Instance: entityRef("fees"), TaskID: *w.status(n, entityRef("fees")).Causes[0].Task}
+		if err := n.RetryNow(p.within(time.Minute), api.RetryNowRequest{Activity: waiting, Identity: requestNow("retry")}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute) // simulated; the repaired steps run

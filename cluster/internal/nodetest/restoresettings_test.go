@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestRestoreSettings: a new cluster has the settings of the task hubs as they were acknowledged before the
@@ -58,7 +58,7 @@ func TestRestoreSettings(t *testing.T) {
 			t.Errorf("all others have the settings %+v", got)
 		}
 		time.Sleep(time.Hour) // a task hub that is deleted would be gone by then
-		if _, err := x.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef("old")}); err != nil {
+		if _, err := x.Status(w.within(time.Minute), api.StatusRequest{Instance: entityRef("old")}); err != nil {
 			t.Errorf("what ended before the backup is not there: %v", err)
 		}
 		w.crash("x")
@@ -79,7 +79,7 @@ func TestRestoreSettings(t *testing.T) {
 		backup.Settings = route.MustJSON(layout.Settings{Hubs: map[history.TaskHub]history.HubSettings{"default": {Deleted: true}}})
 		z := w.restore("z", backup)
 		time.Sleep(time.Hour) // a task hub that is deleted would be gone by then
-		if _, err := z.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef("old")}); err != nil {
+		if _, err := z.Status(w.within(time.Minute), api.StatusRequest{Instance: entityRef("old")}); err != nil {
 			t.Errorf("the restored cluster goes on to delete a task hub: %v", err)
 		}
 	})

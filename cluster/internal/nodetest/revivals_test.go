@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/testworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // sweepTime is longer than leaders need to offer a few quiet runs to new workers.
@@ -21,7 +21,7 @@ const sweepTime = 25 * time.Second
 // quietRuns are runs whose result was taken by a Python release that lacks their step.
 type quietRuns struct {
 	*testCluster
-	refs   []leader.InstanceRef
+	refs   []api.InstanceRef
 	worker *sdkWorker
 	turns  atomic.Int64 // of the wrong releases
 }
@@ -47,7 +47,7 @@ func withQuietRuns(t *testing.T, step int, f func(*testing.T, *testCluster, *qui
 // keepOne terminates all runs but the first.
 func (q *quietRuns) keepOne() {
 	for _, ref := range q.refs[1:] {
-		q.must(q.nodes["n1"].Terminate(q.within(time.Minute), leader.TerminateRequest{Instance: ref}))
+		q.must(q.nodes["n1"].Terminate(q.within(time.Minute), api.TerminateRequest{Instance: ref}))
 	}
 	q.refs = q.refs[:1]
 }
@@ -106,11 +106,11 @@ func TestQuietRunsContinueAfterARollback(t *testing.T) {
 		q.deploy(javaScript, errors.New("this SDK reports it"))
 		q.stayFor(sweepTime, len(q.refs))
 
-		q.must(w.nodes["n1"].Suspend(w.within(time.Minute), leader.SuspendRequest{Instance: q.refs[0]}))
+		q.must(w.nodes["n1"].Suspend(w.within(time.Minute), api.SuspendRequest{Instance: q.refs[0]}))
 		q.deploy(python, nil)
 		w.allComplete(sweepTime, q.refs[1:]...)
 		q.stayFor(time.Second, 0)
-		q.must(w.nodes["n1"].Resume(w.within(time.Minute), leader.ResumeRequest{Instance: q.refs[0]}))
+		q.must(w.nodes["n1"].Resume(w.within(time.Minute), api.ResumeRequest{Instance: q.refs[0]}))
 		w.allComplete(time.Second, q.refs[0])
 	})
 }

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -141,8 +141,8 @@ func TestRewindThroughACrash(t *testing.T) {
 		w.ready()
 		w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
 		const count = 12
-		id := func(i int) leader.InstanceRef {
-			return leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("r", i))}
+		id := func(i int) api.InstanceRef {
+			return api.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("r", i))}
 		}
 		for i := range count {
 			if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("bicycle", string(id(i).ID), nil)); err != nil {
@@ -150,7 +150,7 @@ func TestRewindThroughACrash(t *testing.T) {
 			}
 		}
 		for i := range count {
-			got, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: id(i), Ended: true})
+			got, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: id(i), Ended: true})
 			if err != nil || got.Status != history.Failed {
 				t.Fatalf("%s: %v, %v", id(i), got.Status, err)
 			}
@@ -159,7 +159,7 @@ func TestRewindThroughACrash(t *testing.T) {
 		w.broken = false
 		w.mu.Unlock()
 		for i := range count {
-			req := leader.RewindRequest{Instance: id(i), Reason: "parts have come", Identity: leader.RequestIdentity{ID: fmt.Sprint("w", i), Sent: time.Now()}}
+			req := api.RewindRequest{Instance: id(i), Reason: "parts have come", Identity: api.RequestIdentity{ID: fmt.Sprint("w", i), Sent: time.Now()}}
 			if err := w.nodes["a"].Rewind(w.within(time.Minute), req); err != nil {
 				t.Fatalf("rewind %d: %v", i, err)
 			}
@@ -168,7 +168,7 @@ func TestRewindThroughACrash(t *testing.T) {
 			}
 		}
 		for i := range count {
-			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), leader.WaitRequest{Instance: id(i), Ended: true, Payloads: true})
+			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), api.WaitRequest{Instance: id(i), Ended: true, Payloads: true})
 			if err != nil || got.Status != history.Completed {
 				t.Errorf("%s: %v with failure %+v, %v", id(i), got.Status, got.Failure, err)
 			}
@@ -207,12 +207,12 @@ func TestRewindRepeatsNoEffect(t *testing.T) {
 		c.bind = w.bindWorkshop
 		node := w.start("a", 1)
 		w.ready()
-		ref := func(id string) leader.InstanceRef {
-			return leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)}
+		ref := func(id string) api.InstanceRef {
+			return api.InstanceRef{Hub: "default", ID: history.InstanceID(id)}
 		}
-		end := func(id string) leader.Instance {
+		end := func(id string) api.Instance {
 			t.Helper()
-			in, err := node.Wait(w.within(3*time.Hour), leader.WaitRequest{Instance: ref(id), Ended: true, Payloads: true})
+			in, err := node.Wait(w.within(3*time.Hour), api.WaitRequest{Instance: ref(id), Ended: true, Payloads: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -224,7 +224,7 @@ func TestRewindRepeatsNoEffect(t *testing.T) {
 			}
 		}
 		for _, n := range []string{"10", "100"} {
-			if err := node.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref("parcel"), Name: "item", Data: history.Payload(n)}); err != nil {
+			if err := node.Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref("parcel"), Name: "item", Data: history.Payload(n)}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -241,8 +241,8 @@ func TestRewindRepeatsNoEffect(t *testing.T) {
 		for _, c := range []struct {
 			id, output string
 			err        error
-		}{{"parcel", "113", nil}, {"hasty", `"fork"`, nil}, {"clamp", "", leader.ErrNotRewindable}} {
-			if err := node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref(c.id), Guard: independent}); !errors.Is(err, c.err) {
+		}{{"parcel", "113", nil}, {"hasty", `"fork"`, nil}, {"clamp", "", api.ErrNotRewindable}} {
+			if err := node.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref(c.id), Guard: independent}); !errors.Is(err, c.err) {
 				t.Errorf("rewind %s: %v, want %v", c.id, err, c.err)
 			}
 			if in := end(c.id); string(in.Output) != c.output {
@@ -254,7 +254,7 @@ func TestRewindRepeatsNoEffect(t *testing.T) {
 		}
 		time.Sleep(time.Second) // of simulated time: nothing waits for a signal, so one may still be on its way
 		for _, key := range []string{"signaled", "called"} {
-			if e, err := node.Entity(w.within(time.Minute), leader.EntityStatusRequest{Entity: ref("@tally@" + key), State: true}); err != nil || string(e.State) != "2" {
+			if e, err := node.Entity(w.within(time.Minute), api.EntityStatusRequest{Entity: ref("@tally@" + key), State: true}); err != nil || string(e.State) != "2" {
 				t.Errorf("entity %s has the state %s, %v", key, e.State, err)
 			}
 		}

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var shifting = reprise.NewOrchestrator[string, int]("shifting")
@@ -108,7 +108,7 @@ func TestRewindKeepsChildrenWithGeneratedIDs(t *testing.T) {
 						canceled = c.canceled
 					}
 					w.wantEnded(1+c.children-canceled, canceled)
-					purged, err := n.Purge(w.within(time.Minute), leader.PurgeRequest{Instance: refOf("root"), Identity: requestNow(history.Purge, "root")}, true)
+					purged, err := n.Purge(w.within(time.Minute), api.PurgeRequest{Instance: refOf("root"), Identity: requestNow(history.Purge, "root")}, true)
 					if err != nil || int(purged) != 1+c.children-c.left {
 						t.Errorf("%d were purged, %v", purged, err)
 					}

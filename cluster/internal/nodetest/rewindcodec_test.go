@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // keyRing is a codec that encrypts with the newest key and a random nonce. It decrypts with all keys from the oldest on.
@@ -180,7 +180,7 @@ func (w *till) order(o *reprise.Orchestration, _ reprise.None) (none reprise.Non
 }
 
 // open starts an order and waits until it has failed.
-func (w *till) open(id string) leader.InstanceRef {
+func (w *till) open(id string) api.InstanceRef {
 	w.t.Helper()
 	w.launch(w.nodes["a"], startOf(tillClerk.Name(), "clerk", nil))
 	ref := w.launch(w.nodes["a"], startOf(tillOrder.Name(), id, nil))
@@ -188,9 +188,9 @@ func (w *till) open(id string) leader.InstanceRef {
 	return ref
 }
 
-func (w *till) wantEnd(ref leader.InstanceRef, want history.Status) {
+func (w *till) wantEnd(ref api.InstanceRef, want history.Status) {
 	w.t.Helper()
-	got, err := w.nodes["a"].Wait(w.within(5*time.Minute), leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+	got, err := w.nodes["a"].Wait(w.within(5*time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 	if err != nil || got.Status != want {
 		w.t.Fatalf("%s is %v, want %v; failure %+v, %v; %+v", ref.ID, got.Status, want, got.Failure, err, w.status(w.nodes["a"], ref).Parked)
 	}
@@ -198,7 +198,7 @@ func (w *till) wantEnd(ref leader.InstanceRef, want history.Status) {
 }
 
 // rewind deploys the next script and the next key, and rewinds the order.
-func (w *till) rewind(ref leader.InstanceRef) {
+func (w *till) rewind(ref api.InstanceRef) {
 	w.t.Helper()
 	// The code reaches the later steps only after the gate, and none of them replaces it.
 	guard := w.guard.With(history.Decision{Choice: history.RunAgain, Step: tillGate.Name()})
@@ -210,7 +210,7 @@ func (w *till) rewind(ref leader.InstanceRef) {
 		w.t.Errorf("the preview says that these run again: %+v", others)
 	}
 	w.codec.newest.Add(1)
-	if err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Guard: guard, Identity: requestNow("rewind", w.release.Add(1))}); err != nil {
+	if err := w.nodes["a"].Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Guard: guard, Identity: requestNow("rewind", w.release.Add(1))}); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -313,7 +313,7 @@ func TestRewindAndForkThroughACrash(t *testing.T) {
 		w.wantEnd(ref, history.Completed)
 		w.wantDone(everyStep + " charge:9")
 
-		page, err := w.nodes["a"].History(w.within(time.Minute), leader.HistoryRequest{Instance: ref})
+		page, err := w.nodes["a"].History(w.within(time.Minute), api.HistoryRequest{Instance: ref})
 		if err != nil {
 			t.Fatal(err)
 		}

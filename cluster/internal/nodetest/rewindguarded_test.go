@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestGuardedRewindReadsTheClockAgain(t *testing.T) {
@@ -187,7 +187,7 @@ type outletKind struct {
 type outletCode func(*reprise.Orchestration) error
 
 var (
-	outletOrder = leader.InstanceRef{Hub: history.DefaultTaskHub, ID: "order"}
+	outletOrder = api.InstanceRef{Hub: history.DefaultTaskHub, ID: "order"}
 	outletNodes = []string{"n1", "n2", "n3"}
 )
 
@@ -308,7 +308,7 @@ func (s *outlet) fails(code outletCode, down ...string) {
 // rewind kills the leader as soon as it has accepted the request, and then repeats that, like a client without an answer.
 func (s *outlet) rewind(decisions ...history.Decision) {
 	s.t.Helper()
-	req := leader.RewindRequest{Instance: outletOrder, Undone: s.undone, Identity: requestNow(s.newName())}
+	req := api.RewindRequest{Instance: outletOrder, Undone: s.undone, Identity: requestNow(s.newName())}
 	if len(decisions) > 0 {
 		req.Guard = &history.Guard{Decisions: decisions}
 	}

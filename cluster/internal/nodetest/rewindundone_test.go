@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The order has failed below the level of notes, after "pay", "mail" and "refund". So only a replay can tell what
@@ -54,34 +54,34 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 			})
 		}
 		w.restoreOld("level5-saga", "a", "b", "c")
-		ref := leader.InstanceRef{Hub: "default", ID: "order"}
+		ref := api.InstanceRef{Hub: "default", ID: "order"}
 		ends := func(want history.Status) {
-			if got, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || got.Status != want {
+			if got, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil || got.Status != want {
 				t.Fatalf("%v, %v", got.Status, err)
 			}
 		}
 		rewind := func(choice history.Undone, want error) {
-			if err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Undone: choice}); !errors.Is(err, want) {
+			if err := w.nodes["a"].Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Undone: choice}); !errors.Is(err, want) {
 				t.Fatalf("rewind with %q: %v, want %v", choice, err, want)
 			}
 		}
 		ends(history.Failed)
 		changed.Store(true)
 		fork := cluster.ForkRequest{Instance: ref, Event: 7, As: "try", Execution: "0f", Identity: requestNow("f")}
-		rewind("", leader.ErrNotRewindable)
-		rewind(history.RedoUndone, leader.ErrNotRewindable)
-		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); !errors.Is(err, leader.ErrNotForkable) {
+		rewind("", api.ErrNotRewindable)
+		rewind(history.RedoUndone, api.ErrNotRewindable)
+		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); !errors.Is(err, api.ErrNotForkable) {
 			t.Errorf("fork without fitting code: %v", err)
 		}
 		if p, err := w.nodes["a"].Preview(w.within(time.Minute), ref, history.Change{Action: history.Rewind, Undone: history.KeepUndone}); err != nil || p.Refusal != "" {
 			t.Errorf("keep without fitting code: %+v, %v", p, err)
 		}
 		changed.Store(false)
-		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); !errors.Is(err, leader.ErrNotForkable) {
+		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); !errors.Is(err, api.ErrNotForkable) {
 			t.Errorf("fork: %v", err)
 		}
-		rewind("", leader.ErrNotRewindable)
-		rewind("again", leader.ErrInvalid)
+		rewind("", api.ErrNotRewindable)
+		rewind("again", api.ErrInvalid)
 		rewind(history.RedoUndone, nil)
 		w.crash("b")
 		ends(history.Completed)
@@ -114,12 +114,12 @@ func TestRewindAfterADroppedReply(t *testing.T) {
 		}
 		w.restoreOld("level5-dropped-reply", "a", "b", "c")
 		rewind := func(choice history.Undone, want error, sum int32) {
-			err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: leader.InstanceRef{Hub: "default", ID: "order"}, Undone: choice})
+			err := w.nodes["a"].Rewind(w.within(time.Minute), api.RewindRequest{Instance: api.InstanceRef{Hub: "default", ID: "order"}, Undone: choice})
 			if time.Sleep(time.Second); !errors.Is(err, want) || paid.Load() != sum { // of simulated time, until the steps so far have ended
 				t.Fatalf("rewind with %q: %v and the sum %d, want %v and %d", choice, err, paid.Load(), want, sum)
 			}
 		}
-		rewind(history.KeepUndone, leader.ErrNotRewindable, 1)
+		rewind(history.KeepUndone, api.ErrNotRewindable, 1)
 		rewind(history.Undone("").AllowRepeats(), nil, 2)
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The client has missed the first answer. Its repetition comes after a rewind and a second end.
@@ -37,16 +37,16 @@ func TestRepeatedUpdateWithStartGoesToNoOtherRun(t *testing.T) {
 		}
 		w.start("n1", 1)
 		w.ready()
-		queued := func(id string) leader.InstanceRef {
+		queued := func(id string) api.InstanceRef {
 			req := startOf("till", id, 0)
 			req.Queue = &history.QueueEntry{Queue: "q", Limits: &history.QueueLimits{InAll: 1}}
 			defer time.Sleep(time.Second) // simulated; the run gets as far as it can
 			return w.submit(req)
 		}
 		n, ctx, ref := w.nodes["n1"], w.within(time.Minute), queued("a")
-		req := leader.SendRequest{Start: startOf("till", "a", 0), Update: true, Name: "pay", Data: history.Payload("1")}
-		req.Start.Execution, req.Start.Identity = "next", leader.RequestIdentity{ID: "pay", Sent: time.Now()}
-		req.Start.Reuse = leader.ReusePolicy{history.Terminated: leader.Replace}
+		req := api.SendRequest{Start: startOf("till", "a", 0), Update: true, Name: "pay", Data: history.Payload("1")}
+		req.Start.Execution, req.Start.Identity = "next", api.RequestIdentity{ID: "pay", Sent: time.Now()}
+		req.Start.Reuse = api.ReusePolicy{history.Terminated: api.ReuseReplace}
 		send := func() {
 			t.Helper()
 			a, err := n.Send(ctx, req)
@@ -56,7 +56,7 @@ func TestRepeatedUpdateWithStartGoesToNoOtherRun(t *testing.T) {
 		}
 		send()
 		queued("b") // so the rewound run gets no turn
-		if err := errors.Join(n.Rewind(ctx, leader.RewindRequest{Instance: ref}), n.Terminate(ctx, leader.TerminateRequest{Instance: ref})); err != nil {
+		if err := errors.Join(n.Rewind(ctx, api.RewindRequest{Instance: ref}), n.Terminate(ctx, api.TerminateRequest{Instance: ref})); err != nil {
 			t.Fatal(err)
 		}
 		send()

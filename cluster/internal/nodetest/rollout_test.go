@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var repaired = reprise.NewOrchestrator[int, int]("repaired")
@@ -20,7 +20,7 @@ var repaired = reprise.NewOrchestrator[int, int]("repaired")
 type rollout struct {
 	*poison
 	program map[string]string // of each node
-	refs    []leader.InstanceRef
+	refs    []api.InstanceRef
 }
 
 func (r *rollout) bindRepaired(registry *reprise.Registry, node string) {
@@ -60,7 +60,7 @@ func (r *rollout) repair(node string) {
 func (r *rollout) check() {
 	r.t.Helper()
 	for _, ref := range r.refs {
-		in, err := r.nodes["a"].Wait(r.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true})
+		in, err := r.nodes["a"].Wait(r.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true})
 		if err != nil || in.Status != history.Completed {
 			r.t.Errorf("%s: %v; %+v", ref.ID, err, r.status(r.nodes["a"], ref))
 		}

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestSearchEnds: when a majority of the nodes is gone, requests of callers that want it fail, also
@@ -25,10 +25,10 @@ func TestSearchEnds(t *testing.T) {
 		w.run(a, a, startOf("chain", "i", 1))
 		w.crash("b")
 		w.crash("c")
-		ref := leader.InstanceRef{Hub: "default", ID: "i"}
+		ref := api.InstanceRef{Hub: "default", ID: "i"}
 		ctx := cluster.LimitSearch(w.within(time.Hour), 4*time.Second)
-		_, queried := a.Query(ctx, leader.QueryRequest{Instance: ref, Name: "q"})
-		_, waited := a.Wait(ctx, leader.WaitRequest{Instance: ref, Ended: true})
+		_, queried := a.Query(ctx, api.QueryRequest{Instance: ref, Name: "q"})
+		_, waited := a.Wait(ctx, api.WaitRequest{Instance: ref, Ended: true})
 		_, started := a.StartInstance(ctx, startOf("chain", "j", 1))
 		for _, err := range []error{queried, waited, started} {
 			if !errors.Is(err, cluster.ErrNoLeader) || !errors.Is(err, cluster.ErrUnavailable) {

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -51,7 +51,7 @@ func bindLodgers(r *reprise.Registry, _ string) {
 }
 
 // lodgerStart returns the start of a run: with limits, with only the name, with tags, or as a child.
-func lodgerStart(i int) leader.StartRequest {
+func lodgerStart(i int) api.StartRequest {
 	id, key := fmt.Sprint("lodger-", i), fmt.Sprint("key-", i%lodgerKeys)
 	req := startOf(lodger.Name(), id, time.Second)
 	switch i % 4 {
@@ -86,7 +86,7 @@ func (w *testCluster) checkLodgers(n *testNode, runs []int) {
 	w.t.Helper()
 	var byKey [lodgerKeys][]stay
 	for _, i := range runs {
-		in, err := n.Wait(w.within(5*time.Minute), leader.WaitRequest{Instance: lodgerStart(i).Instance, Ended: true, Payloads: true})
+		in, err := n.Wait(w.within(5*time.Minute), api.WaitRequest{Instance: lodgerStart(i).Instance, Ended: true, Payloads: true})
 		var stays []stay
 		if err != nil || in.Status != history.Completed || reprise.JSON.Decode(in.Output, &stays) != nil {
 			w.t.Fatalf("run %d is %v: %v, %v", i, in.Status, in.Failure, err)
@@ -183,11 +183,11 @@ func TestMisspeltKeyOfAQueueIsRefused(t *testing.T) {
 		n, ctx, start := w.nodes["n1"], w.within(time.Minute), startOf("script", "a", 0)
 		start.Tags = map[string]string{history.QueueTag: "runs", "reprise.queueKey": "acme"}
 		_, started := n.StartInstance(ctx, start)
-		_, sent := n.Send(ctx, leader.SendRequest{Start: start, Name: "go"})
+		_, sent := n.Send(ctx, api.SendRequest{Start: start, Name: "go"})
 		spec := &schedule.Spec{Name: "n", Cron: "0 9 * * *", Target: schedule.Target{Orchestration: "script"}, Tags: start.Tags}
 		_, scheduled := w.schedule(n, schedule.Command{Action: schedule.Replace, Spec: spec}, "n")
 		for i, err := range []error{started, sent, scheduled} {
-			if !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), `write "reprise.queue-key"`) {
+			if !errors.Is(err, api.ErrInvalid) || !strings.Contains(err.Error(), `write "reprise.queue-key"`) {
 				t.Errorf("request %d: %v", i, err)
 			}
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
@@ -49,10 +48,10 @@ func (w *testCluster) stoppable(by *testNode, name string) {
 
 // starts starts instances by way of a node until stop is called, which returns those that the
 // cluster has acknowledged.
-func starts(w *testCluster, by func() *testNode) (stop func() []leader.InstanceRef) {
+func starts(w *testCluster, by func() *testNode) (stop func() []api.InstanceRef) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var wg sync.WaitGroup
-	var started []leader.InstanceRef
+	var started []api.InstanceRef
 	wg.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			req := startOf("chain", fmt.Sprintf("load-%d", i), 1)
@@ -62,7 +61,7 @@ func starts(w *testCluster, by func() *testNode) (stop func() []leader.InstanceR
 			time.Sleep(5 * time.Millisecond)
 		}
 	})
-	return func() []leader.InstanceRef {
+	return func() []api.InstanceRef {
 		cancel()
 		wg.Wait()
 		return started
@@ -107,7 +106,7 @@ func TestReplaceAllDisks(t *testing.T) {
 		started := stop()
 		lost := 0
 		for _, ref := range started {
-			if _, err := by.Status(w.within(time.Minute), leader.StatusRequest{Instance: ref}); err != nil {
+			if _, err := by.Status(w.within(time.Minute), api.StatusRequest{Instance: ref}); err != nil {
 				lost++
 			}
 		}

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
 var restartAsCopy = history.Change{Action: history.Restart, NewIDs: true}
 
 // busySchedule returns the first run of a schedule whose second run has just begun.
-func busySchedule(w *testCluster, t *testing.T, takes time.Duration) (*testNode, leader.InstanceRef) {
+func busySchedule(w *testCluster, t *testing.T, takes time.Duration) (*testNode, api.InstanceRef) {
 	w.bind = func(r *reprise.Registry, _ string) {
 		reprise.Bind(r, onTime, func(o *reprise.Orchestration, _ scheduled) (reprise.None, error) {
 			return reprise.None{}, o.Sleep(takes)
@@ -26,7 +26,7 @@ func busySchedule(w *testCluster, t *testing.T, takes time.Duration) (*testNode,
 	}
 	n := w.start("a", 1)
 	w.ready()
-	tell := func(c schedule.Command) leader.InstanceRef {
+	tell := func(c schedule.Command) api.InstanceRef {
 		a, err := w.schedule(n, c, "n")
 		if err != nil {
 			t.Fatal(err)
@@ -46,7 +46,7 @@ func TestScheduleRefusesARestartOnlyForNow(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		n, first := busySchedule(w, t, 5*time.Second)
 		who := requestNow("copy")
-		if _, err := n.Changer.Apply(t.Context(), restartAsCopy, first, who); !errors.Is(err, leader.ErrNotEnded) {
+		if _, err := n.Changer.Apply(t.Context(), restartAsCopy, first, who); !errors.Is(err, api.ErrNotEnded) {
 			t.Errorf("beside the second run: %v", err)
 		}
 		time.Sleep(10 * time.Second) // simulated: it ends

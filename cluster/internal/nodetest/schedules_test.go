@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -45,7 +45,7 @@ func bindScheduled(r *reprise.Registry, _ string) {
 const atTemplate = `{"At": "{{.Time.Format "2006-01-02T15:04:05Z07:00"}}"}`
 
 func (w *testCluster) schedule(by *testNode, c schedule.Command, name string) (schedule.Answer, error) {
-	who := leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
+	who := api.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
 	return by.ChangeSchedule(w.within(time.Minute), "default", name, c, who)
 }
 
@@ -89,7 +89,7 @@ func TestScheduleThroughCrashes(t *testing.T) {
 			time.Sleep(time.Second) // until all runs have ended
 		}
 		time.Sleep(time.Second) // until the last signal has arrived
-		e, err := w.nodes["a"].Entity(w.within(time.Minute), leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: "default", ID: logbook.Key("").ID()}, State: true})
+		e, err := w.nodes["a"].Entity(w.within(time.Minute), api.EntityStatusRequest{Entity: api.InstanceRef{Hub: "default", ID: logbook.Key("").ID()}, State: true})
 		var got, want []time.Time
 		if err == nil {
 			err = json.Unmarshal(e.State, &got)
@@ -120,13 +120,13 @@ func TestChangeSchedule(t *testing.T) {
 			}
 			return a
 		}
-		change(schedule.Command{Action: schedule.Pause}, leader.ErrNotFound)
-		change(schedule.Command{Action: schedule.Create}, leader.ErrInvalid)
+		change(schedule.Command{Action: schedule.Pause}, api.ErrNotFound)
+		change(schedule.Command{Action: schedule.Create}, api.ErrInvalid)
 		change(schedule.Command{Action: schedule.Create, Spec: &spec}, nil)
-		change(schedule.Command{Action: schedule.Create, Spec: &spec}, leader.ErrExists)
+		change(schedule.Command{Action: schedule.Create, Spec: &spec}, api.ErrExists)
 		first := change(schedule.Command{Action: schedule.Trigger}, nil)
 		change(schedule.Command{Action: schedule.Trigger}, cluster.ErrNotTriggered) // the first run has not ended
-		in, err := n.Wait(w.within(time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: "default", ID: first.Instance}, Ended: true})
+		in, err := n.Wait(w.within(time.Minute), api.WaitRequest{Instance: api.InstanceRef{Hub: "default", ID: first.Instance}, Ended: true})
 		if err != nil || in.Status != history.Completed {
 			t.Errorf("%+v, %v", in, err)
 		}
@@ -155,7 +155,7 @@ func TestChangeSchedule(t *testing.T) {
 			t.Errorf("%+v, %q, %v", all, next, err)
 		}
 		change(schedule.Command{Action: schedule.Delete}, nil)
-		change(schedule.Command{Action: schedule.Delete}, leader.ErrNotFound)
+		change(schedule.Command{Action: schedule.Delete}, api.ErrNotFound)
 		time.Sleep(30 * time.Minute) // its wake-up still comes
 		if all, _, err := n.Schedules(w.within(time.Minute), "default", "", 10); err != nil || len(all) != 0 {
 			t.Errorf("%+v, %v", all, err)
@@ -219,14 +219,14 @@ func TestRepeatAfterScheduleWasDeleted(t *testing.T) {
 			{schedule.Create, "1", nil},
 			{schedule.Delete, "2", nil},
 			{schedule.Delete, "2", nil}, // its answer was lost
-			{schedule.Delete, "other", leader.ErrNotFound},
-			{schedule.Delete, "other", leader.ErrNotFound},
-			{schedule.Create, "1", leader.ErrRequestExpired},
+			{schedule.Delete, "other", api.ErrNotFound},
+			{schedule.Delete, "other", api.ErrNotFound},
+			{schedule.Create, "1", api.ErrRequestExpired},
 			{schedule.Create, "3", nil},
 			{schedule.Delete, "2", nil},
 			{schedule.Pause, "4", nil}, // the new schedule is still there
 		} {
-			_, err := n.ChangeSchedule(w.within(time.Minute), "default", "n", schedule.Command{Action: c.action, Spec: spec}, leader.RequestIdentity{ID: c.request, Sent: sent})
+			_, err := n.ChangeSchedule(w.within(time.Minute), "default", "n", schedule.Command{Action: c.action, Spec: spec}, api.RequestIdentity{ID: c.request, Sent: sent})
 			if !errors.Is(err, c.want) {
 				t.Errorf("call %d, %s: %v, want %v", i, c.action, err, c.want)
 			}

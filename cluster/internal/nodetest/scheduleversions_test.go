@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -36,7 +36,7 @@ func preflightSeesSchedules(t *testing.T, purge bool) {
 				t.Fatal(err)
 			}
 		}
-		trigger := func(name string) leader.InstanceRef {
+		trigger := func(name string) api.InstanceRef {
 			t.Helper()
 			a, err := w.schedule(n, schedule.Command{Action: schedule.Trigger}, name)
 			if err != nil {
@@ -61,7 +61,7 @@ func preflightSeesSchedules(t *testing.T, purge bool) {
 		if run := trigger("yearly"); !purge {
 			startsVersion("yearly", "3")
 			startsVersion("yearly", "1")
-		} else if _, err := n.Purge(t.Context(), leader.PurgeRequest{Instance: run}, false); err != nil {
+		} else if _, err := n.Purge(t.Context(), api.PurgeRequest{Instance: run}, false); err != nil {
 			t.Fatal(err)
 		}
 		w.configure = func(c *cluster.Config) { c.Program, c.Preflight = "second", true }

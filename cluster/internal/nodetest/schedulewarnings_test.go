@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/schedules"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -44,7 +44,7 @@ func TestRepeatedCreateOfDeletedSchedule(t *testing.T) {
 		n := w.start("a", 1)
 		w.ready()
 		spec := schedule.Spec{Name: "n", Cron: "0 2 * * *", Zone: "Europe/Berlin", Target: schedule.Target{Orchestration: "on-time"}}
-		who := leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
+		who := api.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
 		create := func() error {
 			_, err := n.ChangeSchedule(w.within(time.Minute), "default", "n", schedule.Command{Action: schedule.Create, Spec: &spec}, who)
 			return err
@@ -55,7 +55,7 @@ func TestRepeatedCreateOfDeletedSchedule(t *testing.T) {
 		if _, err := w.schedule(n, schedule.Command{Action: schedule.Delete}, "n"); err != nil {
 			t.Fatal(err)
 		}
-		if err := create(); !errors.Is(err, leader.ErrRequestExpired) || !strings.Contains(err.Error(), `the zone "Europe/Berlin", or another request has deleted it`) {
+		if err := create(); !errors.Is(err, api.ErrRequestExpired) || !strings.Contains(err.Error(), `the zone "Europe/Berlin", or another request has deleted it`) {
 			t.Errorf("the repeated request: %v", err)
 		}
 	})
@@ -71,16 +71,16 @@ func TestZoneThatDependsOnTheNode(t *testing.T) {
 		w.ready()
 		spec := schedule.Spec{Name: "n", Cron: "0 2 * * *", Zone: "localtime", Target: schedule.Target{Orchestration: "on-time"}}
 		create := schedule.Command{Action: schedule.Create, Spec: &spec, Request: "1"}
-		if _, err := w.schedule(n, create, "n"); !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), "another zone on each node") {
+		if _, err := w.schedule(n, create, "n"); !errors.Is(err, api.ErrInvalid) || !strings.Contains(err.Error(), "another zone on each node") {
 			t.Errorf("a new schedule: %v", err)
 		}
 
 		// This is how release 0.3 has stored such a schedule.
 		input, err := json.Marshal(create)
 		if err == nil {
-			err = n.Signal(w.within(time.Minute), leader.SignalRequest{
-				Entity: leader.InstanceRef{Hub: "default", ID: schedule.EntityID("n")}, Operation: schedules.ChangeOperation, Input: input,
-				Identity: leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()},
+			err = n.Signal(w.within(time.Minute), api.SignalRequest{
+				Entity: api.InstanceRef{Hub: "default", ID: schedule.EntityID("n")}, Operation: schedules.ChangeOperation, Input: input,
+				Identity: api.RequestIdentity{ID: rand.Text(), Sent: time.Now()},
 			})
 		}
 		if err != nil {

@@ -12,16 +12,16 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // These tests are about what the clients of the Durable Task SDKs expect of a cluster.
 
-func (w *testCluster) mustStart(req leader.StartRequest) {
+func (w *testCluster) mustStart(req api.StartRequest) {
 	w.t.Helper()
 	if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), req); err != nil {
 		w.t.Fatal(err)
@@ -31,7 +31,7 @@ func (w *testCluster) mustStart(req leader.StartRequest) {
 func (w *testCluster) untilStatus(id string, want history.Status) {
 	w.t.Helper()
 	w.until(fmt.Sprint(id, " is ", want), func() bool {
-		in, err := w.nodes["a"].Status(w.t.Context(), leader.StatusRequest{Instance: refOf(id)})
+		in, err := w.nodes["a"].Status(w.t.Context(), api.StatusRequest{Instance: refOf(id)})
 		return err == nil && in.Status == want
 	})
 }
@@ -50,7 +50,7 @@ func TestEmptyTaskHub(t *testing.T) {
 			req.Instance.Hub = "other"
 			w.mustStart(req)
 		}
-		w.signal(a, "@unbound@x", "add", 1, leader.RequestIdentity{})
+		w.signal(a, "@unbound@x", "add", 1, api.RequestIdentity{})
 		w.mustStart(startOf("tree", "growing", branch{Width: 3, Depth: 4}))
 		if err := a.EmptyTaskHub(t.Context(), "default"); err != nil {
 			t.Fatal(err)
@@ -82,7 +82,7 @@ func TestRequestsWithoutIdentitySurviveTheLeader(t *testing.T) {
 					if i == 0 && n == 2 {
 						halfway.Done()
 					}
-					w.signal(a, history.EntityID("unbound", fmt.Sprint(i)), "add", 1, leader.RequestIdentity{})
+					w.signal(a, history.EntityID("unbound", fmt.Sprint(i)), "add", 1, api.RequestIdentity{})
 				}
 			})
 		}
@@ -90,7 +90,7 @@ func TestRequestsWithoutIdentitySurviveTheLeader(t *testing.T) {
 		w.crash("b")
 		all.Wait()
 		list, err := a.Entities(t.Context(), cluster.EntitiesQuery{Hub: "default", Transient: true})
-		if err != nil || len(list.Entities) != entities || slices.ContainsFunc(list.Entities, func(e leader.Entity) bool { return e.Backlog != signals }) {
+		if err != nil || len(list.Entities) != entities || slices.ContainsFunc(list.Entities, func(e api.Entity) bool { return e.Backlog != signals }) {
 			t.Errorf("%+v, %v", list, err)
 		}
 	})
@@ -102,11 +102,11 @@ func TestRequestWithoutIdentityIsNeverTooOld(t *testing.T) {
 		w.three()
 		a := w.nodes["a"]
 		req := startOf("chain", "i", 1)
-		req.Identity = leader.RequestIdentity{ID: "ahead", Sent: time.Now().Add(time.Minute)}
+		req.Identity = api.RequestIdentity{ID: "ahead", Sent: time.Now().Add(time.Minute)}
 		w.run(a, a, req)
-		req.Identity = leader.RequestIdentity{}
+		req.Identity = api.RequestIdentity{}
 		for _, n := range w.nodes {
-			if _, err := n.Purge(t.Context(), leader.PurgeRequest{Instance: req.Instance}, false); err != nil {
+			if _, err := n.Purge(t.Context(), api.PurgeRequest{Instance: req.Instance}, false); err != nil {
 				t.Fatal(err)
 			}
 			req.Execution = history.NextExecution(req.Execution)
@@ -121,7 +121,7 @@ func TestPagesFitIntoMessages(t *testing.T) {
 		w.ready()
 		for i := range 2 {
 			w.mustStart(startOf("unbound", fmt.Sprint("i", i), strings.Repeat("x", 2<<20)))
-			w.signal(a, history.EntityID("unbound", fmt.Sprint(i)), "add", 1, leader.RequestIdentity{})
+			w.signal(a, history.EntityID("unbound", fmt.Sprint(i)), "add", 1, api.RequestIdentity{})
 		}
 		var instances cluster.InstancesList
 		var entities cluster.EntitiesList
@@ -168,7 +168,7 @@ func TestPurgingJobCountsChildrenOnce(t *testing.T) {
 				ID: id, Execution: history.ExecutionID(id), Hub: "default", Filter: history.Filter{IDPrefix: prefix},
 				Change: history.Change{Action: history.Purge, Recursive: true}, Identity: requestNow(string(id)),
 			})
-			_, err2 := a.Wait(t.Context(), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: id}, Ended: true})
+			_, err2 := a.Wait(t.Context(), api.WaitRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: id}, Ended: true})
 			job, err3 := a.Job(t.Context(), "default", id)
 			if err := errors.Join(err, err2, err3); err != nil || job.Done+job.Below != 7 {
 				t.Errorf("%s: %+v, %v", id, job, err)
@@ -183,7 +183,7 @@ func TestWaitForStartEndsWithSuspension(t *testing.T) {
 		w.ready()
 		w.mustStart(startOf("unbound", "i", 1))
 		wait := func() {
-			in, err := a.Wait(w.within(10*time.Second), leader.WaitRequest{Instance: refOf("i"), OrSuspended: true, Payloads: true})
+			in, err := a.Wait(w.within(10*time.Second), api.WaitRequest{Instance: refOf("i"), OrSuspended: true, Payloads: true})
 			if err != nil || in.Status != history.Suspended || string(in.Input) != "1" {
 				t.Errorf("%+v, %v", in, err)
 			}
@@ -191,7 +191,7 @@ func TestWaitForStartEndsWithSuspension(t *testing.T) {
 		var before sync.WaitGroup
 		before.Go(wait)
 		time.Sleep(time.Second) // of simulated time, until the wait has begun
-		if err := a.Suspend(t.Context(), leader.SuspendRequest{Instance: refOf("i")}); err != nil {
+		if err := a.Suspend(t.Context(), api.SuspendRequest{Instance: refOf("i")}); err != nil {
 			t.Error(err)
 		}
 		before.Wait()
@@ -222,11 +222,11 @@ func TestTerminationPassesEndedChildren(t *testing.T) {
 		w.options = oldRules.options() // a child outlives its parent, as those of the SDKs do
 		a := startLineage(w, "child", "grandchild")
 		w.untilStatus("grandchild", history.Running)
-		if err := a.Raise(t.Context(), leader.RaiseRequest{Instance: refOf("child"), Name: "item", Data: history.Payload("1")}); err != nil {
+		if err := a.Raise(t.Context(), api.RaiseRequest{Instance: refOf("child"), Name: "item", Data: history.Payload("1")}); err != nil {
 			t.Fatal(err)
 		}
 		w.untilStatus("child", history.Completed)
-		req := leader.TerminateRequest{Instance: refOf("root"), Recurse: true}
+		req := api.TerminateRequest{Instance: refOf("root"), Recurse: true}
 		if err := a.Terminate(t.Context(), req); err != nil {
 			t.Fatal(err)
 		}
@@ -250,22 +250,22 @@ func TestPurgeOfCircle(t *testing.T) {
 		a := w.start("a", 1)
 		w.ready()
 		raise := func(id string) {
-			if err := a.Raise(t.Context(), leader.RaiseRequest{Instance: refOf(id), Name: "item", Data: history.Payload("1")}); err != nil {
+			if err := a.Raise(t.Context(), api.RaiseRequest{Instance: refOf(id), Name: "item", Data: history.Payload("1")}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		w.mustStart(startOf("swap", "x", []string{"x", "y"}))
 		raise("x")
 		w.untilStatus("y", history.Running)
-		err := a.Terminate(t.Context(), leader.TerminateRequest{Instance: refOf("x")})
-		if _, err2 := a.Purge(t.Context(), leader.PurgeRequest{Instance: refOf("x")}, false); err != nil || err2 != nil {
+		err := a.Terminate(t.Context(), api.TerminateRequest{Instance: refOf("x")})
+		if _, err2 := a.Purge(t.Context(), api.PurgeRequest{Instance: refOf("x")}, false); err != nil || err2 != nil {
 			t.Fatal(err, err2)
 		}
 		raise("y")
 		w.untilStatus("x", history.Running)
 		raise("x")
 		w.untilStatus("y", history.Failed)
-		if n, err := a.Purge(w.within(time.Minute), leader.PurgeRequest{Instance: refOf("x")}, true); n != 2 || err != nil {
+		if n, err := a.Purge(w.within(time.Minute), api.PurgeRequest{Instance: refOf("x")}, true); n != 2 || err != nil {
 			t.Errorf("purged %d, %v", n, err)
 		}
 	})

@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func failActionOf(errorType string) *dt.OrchestratorAction {
@@ -70,10 +70,10 @@ func TestHubKeepsEndedRuns(t *testing.T) {
 		complete()
 		again := startOf("script", "again", 0)
 		again.Instance = ref
-		if _, err := w.nodes["n2"].StartInstance(w.within(time.Minute), again); !errors.Is(err, leader.ErrExists) {
+		if _, err := w.nodes["n2"].StartInstance(w.within(time.Minute), again); !errors.Is(err, api.ErrExists) {
 			t.Fatalf("a start without a policy: %v", err)
 		}
-		again.Identity.ID, again.Reuse = "asks", leader.DefaultReuse()
+		again.Identity.ID, again.Reuse = "asks", api.DefaultReuse()
 		w.submit(again)
 		complete()
 
@@ -116,7 +116,7 @@ func TestHubGuardsRewinds(t *testing.T) {
 		if p.must(err); !preview.Plan.Guarded {
 			t.Errorf("the plan is %+v", preview.Plan)
 		}
-		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
+		p.must(n.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref}))
 		shipped := false
 		for quiet := time.After(10 * time.Second); quiet != nil; {
 			select {
@@ -133,7 +133,7 @@ func TestHubGuardsRewinds(t *testing.T) {
 		if shipped {
 			t.Error("it has shipped after the refund")
 		}
-		w.tells(time.Second, leader.InstanceRef{Hub: ref.Hub, ID: "pay"}, `does not ask again for "refund"`)
+		w.tells(time.Second, api.InstanceRef{Hub: ref.Hub, ID: "pay"}, `does not ask again for "refund"`)
 	})
 }
 

@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/testworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // sdk says how a worker behaves towards its node.
@@ -151,11 +151,11 @@ func (s *sdkWorker) expect(t *testing.T, activities, operations int) {
 }
 
 // allComplete waits for orchestrations of an [sdkWorker].
-func (w *testCluster) allComplete(within time.Duration, refs ...leader.InstanceRef) {
+func (w *testCluster) allComplete(within time.Duration, refs ...api.InstanceRef) {
 	w.t.Helper()
 	ctx := w.within(within)
 	for _, ref := range refs {
-		if in, err := w.nodes["n1"].Wait(ctx, leader.WaitRequest{Instance: ref, Ended: true, Payloads: true}); err != nil || in.Status != history.Completed {
+		if in, err := w.nodes["n1"].Wait(ctx, api.WaitRequest{Instance: ref, Ended: true, Payloads: true}); err != nil || in.Status != history.Completed {
 			w.t.Fatalf("%s is %v with %+v (%v), and waits for %q", ref.ID, in.Status, in.Failure, err, w.status(w.nodes["n1"], ref).Waiting)
 		}
 	}

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // serviceCalls are calls of an activity that start together.
@@ -40,7 +40,7 @@ var callService = reprise.NewOrchestrator[serviceCalls, reprise.None]("call-serv
 type hangingService struct {
 	*testCluster
 	recovered chan struct{}
-	started   []leader.InstanceRef
+	started   []api.InstanceRef
 
 	mu      sync.Mutex
 	hanging map[string]int // by node
@@ -83,7 +83,7 @@ func (s *hangingService) count(node string, n int) int {
 	return s.hanging[node]
 }
 
-func (s *hangingService) call(hub history.TaskHub, calls serviceCalls) leader.InstanceRef {
+func (s *hangingService) call(hub history.TaskHub, calls serviceCalls) api.InstanceRef {
 	s.t.Helper()
 	req := startOf(callService.Name(), fmt.Sprint("o", len(s.started)), calls)
 	req.Instance.Hub = hub
@@ -92,7 +92,7 @@ func (s *hangingService) call(hub history.TaskHub, calls serviceCalls) leader.In
 }
 
 // hang starts calls that hang, and lets them take what they can.
-func (s *hangingService) hang(hub history.TaskHub, calls serviceCalls) leader.InstanceRef {
+func (s *hangingService) hang(hub history.TaskHub, calls serviceCalls) api.InstanceRef {
 	s.t.Helper()
 	calls.Hang = true
 	ref := s.call(hub, calls)
@@ -101,7 +101,7 @@ func (s *hangingService) hang(hub history.TaskHub, calls serviceCalls) leader.In
 }
 
 // completes fails unless an instance completes while the service is as it is.
-func (s *hangingService) completes(ref leader.InstanceRef) {
+func (s *hangingService) completes(ref api.InstanceRef) {
 	s.t.Helper()
 	if s.endsSoon(ref); s.end("a", ref).Status != history.Completed {
 		s.t.Fatalf("%s has failed: %v", ref.ID, s.end("a", ref).Failure)
@@ -118,7 +118,7 @@ func (s *hangingService) recovers() {
 }
 
 // explains fails unless why and the overview say, for a while, why an instance waits.
-func (s *hangingService) explains(ref leader.InstanceRef, want string) {
+func (s *hangingService) explains(ref api.InstanceRef, want string) {
 	s.t.Helper()
 	time.Sleep(6 * time.Second) // a short wait is no trouble
 	for range 30 {
@@ -197,7 +197,7 @@ func TestLargeAttemptsWaitForMemory(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		s := newHangingService(w, func(c *cluster.Config) { c.Memory = 128 << 20 }) // 12 MiB for attempts
 		w.three()
-		var last leader.InstanceRef
+		var last api.InstanceRef
 		for range 36 {
 			last = s.hang("busy", serviceCalls{Activity: "service-0", Calls: 1, InputBytes: 1 << 20})
 		}

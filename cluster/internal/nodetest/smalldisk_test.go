@@ -13,12 +13,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/thinfs"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // changeAll runs a job for all instances with a status, and returns how many it has changed.
@@ -28,10 +28,10 @@ func changeAll(w *testCluster, action history.Action, status history.Status) int
 	a, id := w.nodes["a"], fmt.Sprint(action, "-", status)
 	_, err := a.StartJob(w.within(time.Minute), manage.JobRequest{
 		ID: history.InstanceID(id), Execution: history.ExecutionID(id), Hub: "default", Filter: history.Filter{Status: []history.Status{status}},
-		Change: history.Change{Action: action}, Confirmed: true, Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
+		Change: history.Change{Action: action}, Confirmed: true, Identity: api.RequestIdentity{ID: id, Sent: time.Now()},
 	})
 	if err == nil {
-		_, err = a.Wait(w.within(time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: history.InstanceID(id)}, Ended: true})
+		_, err = a.Wait(w.within(time.Minute), api.WaitRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: history.InstanceID(id)}, Ended: true})
 	}
 	if err != nil {
 		w.t.Fatalf("job %s: %v", id, err)
@@ -100,7 +100,7 @@ func fillAndPurge(t *testing.T, w *testCluster, pause time.Duration) {
 			_, _ = random.Read(data) // never fails
 			started++
 			_, err := a.StartInstance(w.within(time.Minute), startOf(keep.Name(), fmt.Sprint("k", started), data))
-			if errors.Is(err, leader.ErrNoSpace) {
+			if errors.Is(err, api.ErrNoSpace) {
 				break
 			} else if err != nil {
 				t.Fatalf("start %d: %v", started, err)

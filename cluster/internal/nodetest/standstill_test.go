@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -175,7 +175,7 @@ func TestStandstill(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		complete := leader.CompleteRequest{Token: attempt, Result: history.Payload("null"), Identity: requestNow("token", 0)}
+		complete := api.CompleteRequest{Token: attempt, Result: history.Payload("null"), Identity: requestNow("token", 0)}
 		if err := w.nodes["a"].CompleteActivity(w.within(time.Minute), complete); err != nil {
 			t.Error(err)
 		}
@@ -183,7 +183,7 @@ func TestStandstill(t *testing.T) {
 			s.proceed(id)
 		}
 		for _, c := range causes {
-			in, err := w.nodes["c"].Wait(w.within(2*time.Minute), leader.WaitRequest{Instance: refOf(c.id), Ended: true})
+			in, err := w.nodes["c"].Wait(w.within(2*time.Minute), api.WaitRequest{Instance: refOf(c.id), Ended: true})
 			if err != nil || in.Status != history.Completed {
 				t.Errorf("%s: %v; %+v", c.id, err, w.status(w.nodes["a"], refOf(c.id)))
 			}
@@ -274,13 +274,13 @@ func sameCause(got, want history.Cause) bool {
 	return known && got == want
 }
 
-func refOf(id string) leader.InstanceRef {
-	return leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)}
+func refOf(id string) api.InstanceRef {
+	return api.InstanceRef{Hub: "default", ID: history.InstanceID(id)}
 }
 
 func (s *standstill) proceed(id string) {
 	s.t.Helper()
-	req := leader.RaiseRequest{Instance: refOf(id), Name: proceed.Name(), Identity: leader.RequestIdentity{ID: "proceed " + id, Sent: time.Now()}}
+	req := api.RaiseRequest{Instance: refOf(id), Name: proceed.Name(), Identity: api.RequestIdentity{ID: "proceed " + id, Sent: time.Now()}}
 	if err := s.nodes["a"].Raise(s.within(time.Minute), req); err != nil {
 		s.t.Fatalf("raise an event for %s: %v", id, err)
 	}

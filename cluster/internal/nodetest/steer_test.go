@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // An instance stays suspended through a change of leader, keeps a cancellation until it is resumed,
@@ -20,11 +20,11 @@ func TestSteerThroughACrash(t *testing.T) {
 			w.start(n, 3)
 		}
 		w.ready()
-		ref := leader.InstanceRef{Hub: "default", ID: "order"}
-		sent := func(id string) leader.RequestIdentity { return leader.RequestIdentity{ID: id, Sent: time.Now()} }
-		statusIs := func(want history.Status) leader.Instance {
+		ref := api.InstanceRef{Hub: "default", ID: "order"}
+		sent := func(id string) api.RequestIdentity { return api.RequestIdentity{ID: id, Sent: time.Now()} }
+		statusIs := func(want history.Status) api.Instance {
 			t.Helper()
-			in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+			in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 			if err != nil || in.Status != want {
 				t.Fatalf("the instance is %v (%v), want %v", in.Status, err, want)
 			}
@@ -33,10 +33,10 @@ func TestSteerThroughACrash(t *testing.T) {
 		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("careful", "order", nil)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref}); err != nil {
+		if _, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref}); err != nil {
 			t.Fatal(err)
 		}
-		if err := w.nodes["a"].Suspend(w.within(time.Minute), leader.SuspendRequest{Instance: ref, Reason: "a check", Identity: sent("s")}); err != nil {
+		if err := w.nodes["a"].Suspend(w.within(time.Minute), api.SuspendRequest{Instance: ref, Reason: "a check", Identity: sent("s")}); err != nil {
 			t.Fatal(err)
 		}
 		w.crash("b")
@@ -46,19 +46,19 @@ func TestSteerThroughACrash(t *testing.T) {
 		if in := statusIs(history.Suspended); in.SuspendReason != "a check" || in.Suspended.IsZero() {
 			t.Errorf("suspended at %v, because of %q", in.Suspended, in.SuspendReason)
 		}
-		if err := w.nodes["a"].Cancel(w.within(time.Minute), leader.CancelRequest{Instance: ref, Identity: sent("c")}); err != nil {
+		if err := w.nodes["a"].Cancel(w.within(time.Minute), api.CancelRequest{Instance: ref, Identity: sent("c")}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute) // of the bubble's time
 		statusIs(history.Suspended)
 		again := cluster.RestartRequest{Instance: ref, As: ref.ID, Execution: "x2", Identity: sent("r")}
-		if _, err := w.nodes["a"].Restart(w.within(time.Minute), again); !errors.Is(err, leader.ErrNotEnded) {
+		if _, err := w.nodes["a"].Restart(w.within(time.Minute), again); !errors.Is(err, api.ErrNotEnded) {
 			t.Errorf("restart of a live instance: %v", err)
 		}
-		if err := w.nodes["a"].Resume(w.within(time.Minute), leader.ResumeRequest{Instance: ref, Identity: sent("u")}); err != nil {
+		if err := w.nodes["a"].Resume(w.within(time.Minute), api.ResumeRequest{Instance: ref, Identity: sent("u")}); err != nil {
 			t.Fatal(err)
 		}
-		if in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Canceled {
+		if in, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Canceled {
 			t.Fatalf("the instance ended as %v, %v", in.Status, err)
 		}
 		for _, as := range []history.InstanceID{"order", "copy"} {

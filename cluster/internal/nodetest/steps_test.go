@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/workerconn"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The orchestration "walker" takes a step for each update, and says where it runs.
@@ -90,19 +90,19 @@ func walkerWorker(w *testCluster, name, node string) *testGoWorker {
 }
 
 // startWalker starts an instance that a leads.
-func startWalker(w *testCluster, prefix string) leader.InstanceRef {
+func startWalker(w *testCluster, prefix string) api.InstanceRef {
 	w.t.Helper()
 	return w.launch(w.nodes["a"], startOf("walker", w.idLedBy("a", prefix), 0))
 }
 
-func (w *testCluster) order(ctx context.Context, ref leader.InstanceRef, order walkerOrder) (string, error) {
+func (w *testCluster) order(ctx context.Context, ref api.InstanceRef, order walkerOrder) (string, error) {
 	input, err := json.Marshal(order)
 	if err != nil {
 		return "", err
 	}
 	now := time.Now()
-	reply, err := w.nodes["a"].Update(ctx, leader.UpdateRequest{
-		Instance: ref, Name: "add", Input: input, Identity: leader.RequestIdentity{ID: rand.Text(), Sent: now},
+	reply, err := w.nodes["a"].Update(ctx, api.UpdateRequest{
+		Instance: ref, Name: "add", Input: input, Identity: api.RequestIdentity{ID: rand.Text(), Sent: now},
 	})
 	if err == nil && reply.Failure != nil {
 		err = fmt.Errorf("%s", reply.Failure.Message)
@@ -111,16 +111,16 @@ func (w *testCluster) order(ctx context.Context, ref leader.InstanceRef, order w
 }
 
 // addsUpTo has a walker take a step, and checks its sum.
-func addsUpTo(w *testCluster, ref leader.InstanceRef, order walkerOrder, want int) {
+func addsUpTo(w *testCluster, ref api.InstanceRef, order walkerOrder, want int) {
 	w.t.Helper()
 	if got, err := w.order(w.within(time.Minute), ref, order); err != nil || got != fmt.Sprint(want) {
 		w.t.Fatalf("%s has the sum %s, want %d: %v", ref.ID, got, want, err)
 	}
 }
 
-func viewOf(w *testCluster, ref leader.InstanceRef) (v walkerView) {
+func viewOf(w *testCluster, ref api.InstanceRef) (v walkerView) {
 	w.t.Helper()
-	a, err := w.nodes["a"].Query(w.within(time.Minute), leader.QueryRequest{Instance: ref, Name: "state"})
+	a, err := w.nodes["a"].Query(w.within(time.Minute), api.QueryRequest{Instance: ref, Name: "state"})
 	if err == nil {
 		err = json.Unmarshal(a.Result, &v)
 	}
@@ -148,7 +148,7 @@ func TestStepsRunOnAGoWorker(t *testing.T) {
 }
 
 // beginWalkers starts some walkers with the sum 1.
-func beginWalkers(w *testCluster, n int) (all []leader.InstanceRef) {
+func beginWalkers(w *testCluster, n int) (all []api.InstanceRef) {
 	w.t.Helper()
 	for i := range n {
 		all = append(all, startWalker(w, fmt.Sprint("s", i, "-")))
@@ -158,7 +158,7 @@ func beginWalkers(w *testCluster, n int) (all []leader.InstanceRef) {
 }
 
 // goOnAt has walkers with the sum 1 take a step within a time, and checks where they are then.
-func goOnAt(w *testCluster, host string, within time.Duration, walkers []leader.InstanceRef) {
+func goOnAt(w *testCluster, host string, within time.Duration, walkers []api.InstanceRef) {
 	w.t.Helper()
 	ctx := w.within(within)
 	for _, ref := range walkers {
@@ -237,13 +237,13 @@ func TestStepsWaitUntilTheOnlyWorkerThaws(t *testing.T) {
 		sent := startWalker(w, "sent")
 		time.Sleep(2 * time.Second) // until the worker counts as silent
 		parked := startWalker(w, "parked")
-		if in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: parked}); err != nil || !strings.Contains(in.Parked, "do not answer") {
+		if in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: parked}); err != nil || !strings.Contains(in.Parked, "do not answer") {
 			t.Errorf("it is parked with %q, %v", in.Parked, err)
 		}
 		frozen.Store(false)
-		for _, ref := range []leader.InstanceRef{sent, parked} {
+		for _, ref := range []api.InstanceRef{sent, parked} {
 			w.until(string(ref.ID)+" has begun", func() bool {
-				in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
+				in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: ref})
 				return err == nil && in.Status == history.Running
 			})
 		}
@@ -264,7 +264,7 @@ func TestStepThatHangsOnAWorkerHoldsUpNoOthers(t *testing.T) {
 		}
 		goOnAt(w, "w1", 2*time.Second, walkers[1:])
 		time.Sleep(70 * time.Second) // until the leader gives up waiting
-		if in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: walkers[0]}); err != nil || !strings.Contains(in.Parked, "did not yield") {
+		if in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: walkers[0]}); err != nil || !strings.Contains(in.Parked, "did not yield") {
 			t.Errorf("it is parked with %q, %v", in.Parked, err)
 		}
 		release()

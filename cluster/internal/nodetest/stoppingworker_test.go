@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestHeartbeatsKeepTheAttemptOfAStoppingWorker(t *testing.T) {
@@ -25,7 +25,7 @@ func TestHeartbeatsKeepTheAttemptOfAStoppingWorker(t *testing.T) {
 			beat = func(times int) {
 				for range times {
 					time.Sleep(800 * time.Millisecond) // of simulated time, between heartbeats
-					p.must(w.nodes["n3"].HeartbeatActivity(w.within(time.Minute), leader.HeartbeatRequest{Token: token}))
+					p.must(w.nodes["n3"].HeartbeatActivity(w.within(time.Minute), api.HeartbeatRequest{Token: token}))
 				}
 			}
 			other = w.puppet("n3", workers.Hello{})

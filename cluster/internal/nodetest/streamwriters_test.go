@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -47,8 +47,8 @@ func bindCountsUp(r *reprise.Registry) {
 }
 
 // readCounted follows a stream to its end. It returns what is left after the retractions, and their number.
-func readCounted(ctx context.Context, n *testNode, ref leader.InstanceRef) (left []history.StreamItem, retractions int, _ error) {
-	for req := (leader.StreamRequest{Instance: ref, Stream: counted.Name(), Wait: true}); ; {
+func readCounted(ctx context.Context, n *testNode, ref api.InstanceRef) (left []history.StreamItem, retractions int, _ error) {
+	for req := (api.StreamRequest{Instance: ref, Stream: counted.Name(), Wait: true}); ; {
 		page, err := n.ReadStream(ctx, req)
 		if err != nil && ctx.Err() != nil {
 			return nil, 0, err

@@ -15,10 +15,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // errand is the input of an orchestration that calls one activity.
@@ -201,8 +201,8 @@ func (s *supervisor) repair() {
 }
 
 // order starts n errands, whose IDs are the prefix and a number.
-func (s *supervisor) order(prefix string, n int, e errand) []leader.InstanceRef {
-	refs := make([]leader.InstanceRef, n)
+func (s *supervisor) order(prefix string, n int, e errand) []api.InstanceRef {
+	refs := make([]api.InstanceRef, n)
 	var wg sync.WaitGroup
 	for i := range refs {
 		req := startOf("errand", fmt.Sprint(prefix, i), e)
@@ -218,17 +218,17 @@ func (s *supervisor) order(prefix string, n int, e errand) []leader.InstanceRef 
 }
 
 // look returns the status of an instance; nothing while it has no leader.
-func (s *supervisor) look(ref leader.InstanceRef) leader.Instance {
+func (s *supervisor) look(ref api.InstanceRef) api.Instance {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 100*time.Millisecond)
 	defer cancel()
-	in, _ := s.nodes["a"].Status(ctx, leader.StatusRequest{Instance: ref, Payloads: true}) // the callers ask again
+	in, _ := s.nodes["a"].Status(ctx, api.StatusRequest{Instance: ref, Payloads: true}) // the callers ask again
 	return in
 }
 
 // are returns a condition: the activities of all instances have a state.
-func (s *supervisor) are(state history.CauseState, refs ...leader.InstanceRef) func() bool {
+func (s *supervisor) are(state history.CauseState, refs ...api.InstanceRef) func() bool {
 	return func() bool {
-		return !slices.ContainsFunc(refs, func(ref leader.InstanceRef) bool {
+		return !slices.ContainsFunc(refs, func(ref api.InstanceRef) bool {
 			causes := s.look(ref).Causes
 			return len(causes) != 1 || causes[0].State != state
 		})
@@ -236,7 +236,7 @@ func (s *supervisor) are(state history.CauseState, refs ...leader.InstanceRef) f
 }
 
 // complete waits until all instances have completed with their first attempt.
-func (s *supervisor) complete(most time.Duration, refs ...leader.InstanceRef) {
+func (s *supervisor) complete(most time.Duration, refs ...api.InstanceRef) {
 	s.t.Helper()
 	s.passUntil(most, "all complete", func() bool {
 		for ; len(refs) > 0; refs = refs[1:] {
@@ -253,8 +253,8 @@ func (s *supervisor) complete(most time.Duration, refs ...leader.InstanceRef) {
 }
 
 // taskOf returns the activity of an errand.
-func (s *supervisor) taskOf(ref leader.InstanceRef) leader.PendingActivity {
-	return leader.PendingActivity{Instance: ref, TaskID: *s.status(s.nodes["a"], ref).Causes[0].Task}
+func (s *supervisor) taskOf(ref api.InstanceRef) api.PendingActivity {
+	return api.PendingActivity{Instance: ref, TaskID: *s.status(s.nodes["a"], ref).Causes[0].Task}
 }
 
 // heldSeries returns the series of the metric of held activities, of all nodes.

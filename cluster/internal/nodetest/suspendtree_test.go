@@ -9,23 +9,23 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var suspendedRuns = history.Filter{Status: []history.Status{history.Suspended}}
 
 func suspendTree(w *testCluster, id string) {
 	w.t.Helper()
-	if err := w.nodes["a"].Suspend(w.within(time.Minute), leader.SuspendRequest{Instance: refOf(id), Recurse: true}); err != nil {
+	if err := w.nodes["a"].Suspend(w.within(time.Minute), api.SuspendRequest{Instance: refOf(id), Recurse: true}); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
 func resumeTree(w *testCluster, id string) {
 	w.t.Helper()
-	if err := w.nodes["a"].Resume(w.within(time.Minute), leader.ResumeRequest{Instance: refOf(id)}); err != nil {
+	if err := w.nodes["a"].Resume(w.within(time.Minute), api.ResumeRequest{Instance: refOf(id)}); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/tagfilter"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // An idle cluster builds the index that its old data lacks. A list goes on through a crash, and a job keeps its conditions.
@@ -115,7 +115,7 @@ func TestIndexFollowsEveryNewRun(t *testing.T) {
 		_, err := a.Fork(ctx, cluster.ForkRequest{Instance: ref, Undone: allowRepeats, Event: 4, As: "fork", Execution: "0f"})
 		finds(err, map[string]int64{"round=2": 2, "failed=true": 2})
 		repaired.Store(true)
-		finds(a.Rewind(ctx, leader.RewindRequest{Instance: ref}), map[string]int64{"round=2": 2, "failed=true": 1, "failed=false": 1})
+		finds(a.Rewind(ctx, api.RewindRequest{Instance: ref}), map[string]int64{"round=2": 2, "failed=true": 1, "failed=false": 1})
 		ref.ID = "fork"
 		_, err = a.Restart(ctx, cluster.RestartRequest{Instance: ref, As: ref.ID, Execution: "1f", Identity: requestNow("restart")})
 		finds(err, map[string]int64{"round=2": 2, "failed=false": 2})

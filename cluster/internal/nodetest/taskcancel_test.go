@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var shipParcel = reprise.NewActivity[int, string]("ship-parcel", reprise.Retry(3, 0))
@@ -28,8 +28,8 @@ func bindParcel(r *reprise.Registry) {
 	})
 }
 
-func cancelParcel(w *testCluster, ref leader.InstanceRef) {
-	if err := w.nodes["b"].Cancel(w.within(time.Minute), leader.CancelRequest{Instance: ref}); err != nil {
+func cancelParcel(w *testCluster, ref api.InstanceRef) {
+	if err := w.nodes["b"].Cancel(w.within(time.Minute), api.CancelRequest{Instance: ref}); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -13,12 +13,12 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Three nodes with true TCP and true gossip on loopback, on memory disks.
@@ -79,7 +79,7 @@ func TestRealNetwork(t *testing.T) {
 		if _, err := by.StartInstance(ctx, startOf("fan", id, 6)); err != nil {
 			t.Fatalf("start %s: %v", id, err)
 		}
-		got, err := by.Wait(ctx, leader.WaitRequest{Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)}, Ended: true})
+		got, err := by.Wait(ctx, api.WaitRequest{Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(id)}, Ended: true})
 		if err != nil || got.Status != history.Completed {
 			t.Fatalf("%s: %v, %v", id, got.Status, err)
 		}

@@ -117,7 +117,7 @@ func TestLimiterMetricsFollowTheOwner(t *testing.T) {
 		a := w.nodes["a"]
 		w.run(a, a, startOf("payer", "first", 0))
 		want(map[string]float64{"limiter_permits_total": 2, "limiter_holds_total": 1, "limiter_held": 0, "limiter_waiting": 0, "instances_open": 0})
-		if _, err := a.ChangeLimiter(t.Context(), "default", history.LimiterChange{Limiter: "bank", Hold: true}, leader.RequestIdentity{}); err != nil {
+		if _, err := a.ChangeLimiter(t.Context(), "default", history.LimiterChange{Limiter: "bank", Hold: true}, api.RequestIdentity{}); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 5 {

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // kin is the plan of an orchestration. It starts its children without waiting for them. Then it continues as
@@ -70,7 +70,7 @@ func (w *testCluster) found(id string, k kin) {
 	w.t.Helper()
 	req := startOf("ancestor", id, k)
 	req.Execution = history.ExecutionID(fmt.Sprint(id, time.Now().UnixNano()))
-	req.Identity, req.Reuse = leader.RequestIdentity{}, leader.DefaultReuse()
+	req.Identity, req.Reuse = api.RequestIdentity{}, api.DefaultReuse()
 	w.mustStart(req)
 	time.Sleep(5 * time.Second) // of simulated time
 }
@@ -93,7 +93,7 @@ var stillOpen = history.Filter{Status: []history.Status{history.Pending, history
 
 func (w *testCluster) terminateTree(id string) {
 	w.t.Helper()
-	if err := w.nodes["a"].Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: refOf(id), Recurse: true}); err != nil {
+	if err := w.nodes["a"].Terminate(w.within(time.Minute), api.TerminateRequest{Instance: refOf(id), Recurse: true}); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -104,7 +104,7 @@ func TestTerminateTree(t *testing.T) {
 		eternal = append(eternal, kin{ID: history.InstanceID(fmt.Sprint("c", i)), Children: kids(history.InstanceID(fmt.Sprint("g", i))), Next: &kin{}})
 	}
 	purge := func(w *testCluster, id string) {
-		if _, err := w.nodes["a"].Purge(w.within(time.Minute), leader.PurgeRequest{Instance: refOf(id)}, false); err != nil {
+		if _, err := w.nodes["a"].Purge(w.within(time.Minute), api.PurgeRequest{Instance: refOf(id)}, false); err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -140,7 +140,7 @@ func TestTerminateTree(t *testing.T) {
 			before: func(w *testCluster) { w.found("root", kin{Children: kids("old"), Ends: true}) },
 			root:   kin{Children: kids("c1"), Next: &kin{Children: kids("c2"), Fails: true}},
 			after: func(w *testCluster) {
-				if err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: refOf("root")}); err != nil {
+				if err := w.nodes["a"].Rewind(w.within(time.Minute), api.RewindRequest{Instance: refOf("root")}); err != nil {
 					w.t.Fatal(err)
 				}
 				time.Sleep(5 * time.Second) // of simulated time, until it has failed again
@@ -242,7 +242,7 @@ func TestPurgeTreeOfEarlierExecutions(t *testing.T) {
 		w.untilStatus("old", history.Completed)
 		first := kin{ID: "c1", Children: ended("g"), Next: &kin{Ends: true}}
 		w.found("root", kin{Children: []kin{first, {ID: "runs"}}, Next: &kin{Children: ended("c2"), Next: &kin{Children: ended("c3"), Ends: true}}})
-		req := leader.PurgeRequest{Instance: refOf("root"), Identity: requestNow("purge")}
+		req := api.PurgeRequest{Instance: refOf("root"), Identity: requestNow("purge")}
 		for range 2 {
 			if purged, err := a.Purge(w.within(time.Minute), req, true); err != nil || purged != 6 {
 				t.Errorf("%d purged, want 6: %v", purged, err)
@@ -261,7 +261,7 @@ func TestTerminateTreeRepeatedAfterARestart(t *testing.T) {
 				a := w.start("a", 1)
 				w.ready()
 				w.found("root", kin{Children: kids("old"), Next: &kin{}})
-				req := leader.TerminateRequest{Instance: refOf("root"), Recurse: true, Identity: requestNow("terminate")}
+				req := api.TerminateRequest{Instance: refOf("root"), Recurse: true, Identity: requestNow("terminate")}
 				if _, err := route.Terminate.Invoke(w.within(time.Minute), a.Router, req); err != nil {
 					t.Fatal(err)
 				}
@@ -294,10 +294,10 @@ func TestTerminateTreeAfterRestarts(t *testing.T) {
 			w.ready()
 			w.found("root", kin{Children: kids("unrelated"), Ends: true})
 			again := startOf("renewing", "root", 0)
-			again.Reuse = leader.DefaultReuse()
+			again.Reuse = api.DefaultReuse()
 			w.mustStart(again)
 			for i := range restarts {
-				err := a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: refOf("root")})
+				err := a.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: refOf("root")})
 				if err == nil {
 					_, err = a.Restart(w.within(time.Minute), cluster.RestartRequest{Instance: refOf("root"), As: "root", Execution: history.ExecutionID(fmt.Sprint("again", i))})
 				}

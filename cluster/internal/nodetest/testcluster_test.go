@@ -26,7 +26,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/wholenode"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
@@ -381,7 +380,7 @@ func (w *testCluster) idLedBy(node, prefix string) string {
 	n := w.nodes[node]
 	for i := range 1000 {
 		id := fmt.Sprint(prefix, i)
-		if p, _ := n.Router.PartitionOf(leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}); n.Replicas.Leads(p) {
+		if p, _ := n.Router.PartitionOf(api.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}); n.Replicas.Leads(p) {
 			return id
 		}
 	}
@@ -389,24 +388,24 @@ func (w *testCluster) idLedBy(node, prefix string) string {
 	return ""
 }
 
-func startOf(name, id string, input any) leader.StartRequest {
+func startOf(name, id string, input any) api.StartRequest {
 	b, err := json.Marshal(input)
 	if err != nil {
 		panic(err)
 	}
-	return leader.StartRequest{
-		Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)}, Execution: history.ExecutionID(fmt.Sprintf("%032x", id)[:32]),
-		Name: name, Input: b, Identity: leader.RequestIdentity{ID: "start " + id, Sent: time.Now()},
+	return api.StartRequest{
+		Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(id)}, Execution: history.ExecutionID(fmt.Sprintf("%032x", id)[:32]),
+		Name: name, Input: b, Identity: api.RequestIdentity{ID: "start " + id, Sent: time.Now()},
 	}
 }
 
 // run starts an orchestration by way of one node and waits by way of another.
-func (w *testCluster) run(by, wait *testNode, req leader.StartRequest) leader.Instance {
+func (w *testCluster) run(by, wait *testNode, req api.StartRequest) api.Instance {
 	w.t.Helper()
 	if _, err := by.StartInstance(w.within(time.Minute), req); err != nil {
 		w.t.Fatalf("start %s: %v", req.Instance.ID, err)
 	}
-	i, err := wait.Wait(w.within(5*time.Minute), leader.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
+	i, err := wait.Wait(w.within(5*time.Minute), api.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
 	if err != nil {
 		w.t.Fatalf("wait for %s: %v", req.Instance.ID, err)
 	}
@@ -417,9 +416,9 @@ func (w *testCluster) run(by, wait *testNode, req leader.StartRequest) leader.In
 }
 
 // endsSoon fails unless an instance ends within three minutes.
-func (w *testCluster) endsSoon(ref leader.InstanceRef) {
+func (w *testCluster) endsSoon(ref api.InstanceRef) {
 	w.t.Helper()
-	if _, err := w.nodes["a"].Wait(w.within(3*time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil {
+	if _, err := w.nodes["a"].Wait(w.within(3*time.Minute), api.WaitRequest{Instance: ref, Ended: true}); err != nil {
 		w.t.Fatalf("%s does not end, and waits for %q: %v", ref.ID, w.status(w.nodes["a"], ref).Waiting, err)
 	}
 }

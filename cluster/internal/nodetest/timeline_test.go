@@ -13,19 +13,19 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/timeline"
 )
 
 // drawnAfter lets the bubble's time pass. Then every node must show a single row that matches a pattern. Times
 // are in whole minutes, and queues are left out.
-func drawnAfter(w *testCluster, wait time.Duration, ref leader.InstanceRef, pattern string) {
+func drawnAfter(w *testCluster, wait time.Duration, ref api.InstanceRef, pattern string) {
 	w.t.Helper()
 	time.Sleep(wait)
 	for name, n := range w.nodes {
-		got, err := n.Timeline(w.within(time.Minute), leader.TimelineRequest{Instance: ref})
+		got, err := n.Timeline(w.within(time.Minute), api.TimelineRequest{Instance: ref})
 		if err != nil || len(got.Rows) != 1 {
 			w.t.Fatalf("%+v, %v", got, err)
 		}
@@ -59,15 +59,15 @@ func TestTimelineKeepsAttempts(t *testing.T) {
 		drawnAfter(w, 100*time.Second, ref, "open, "+first)
 		w.crash("b")
 		drawnAfter(w, 10*time.Second, ref, "open, "+first)
-		if err := a.RetryNow(ctx, leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: ref, TaskID: 1}}); err != nil {
+		if err := a.RetryNow(ctx, api.RetryNowRequest{Activity: api.PendingActivity{Instance: ref, TaskID: 1}}); err != nil {
 			t.Fatal(err)
 		}
 		drawnAfter(w, 10*time.Second, ref, "open, "+first+", running#2 0m [ac]")
-		if err := a.Suspend(ctx, leader.SuspendRequest{Instance: ref}); err != nil {
+		if err := a.Suspend(ctx, api.SuspendRequest{Instance: ref}); err != nil {
 			t.Fatal(err)
 		}
 		drawnAfter(w, time.Minute, ref, "done, "+first+", running#2 1m [ac]")
-		if err := a.Resume(ctx, leader.ResumeRequest{Instance: ref}); err != nil {
+		if err := a.Resume(ctx, api.ResumeRequest{Instance: ref}); err != nil {
 			t.Fatal(err)
 		}
 		w.end("c", ref)
@@ -98,12 +98,12 @@ func TestTimelineOfAbandonedActivity(t *testing.T) {
 					w.three()
 					terminated, canceled, a, ctx := w.begin("b", 1), w.begin("c", 1), w.nodes["a"], w.within(time.Hour)
 					time.Sleep(c.after)
-					err := a.Cancel(ctx, leader.CancelRequest{Instance: canceled})
+					err := a.Cancel(ctx, api.CancelRequest{Instance: canceled})
 					if c.suspend {
-						err = errors.Join(err, a.Suspend(ctx, leader.SuspendRequest{Instance: terminated}))
+						err = errors.Join(err, a.Suspend(ctx, api.SuspendRequest{Instance: terminated}))
 						time.Sleep(time.Minute)
 					}
-					if err := errors.Join(err, a.Terminate(ctx, leader.TerminateRequest{Instance: terminated})); err != nil {
+					if err := errors.Join(err, a.Terminate(ctx, api.TerminateRequest{Instance: terminated})); err != nil {
 						t.Fatal(err)
 					}
 					w.crash("b")
@@ -134,17 +134,17 @@ func TestReplayOfAbandonedActivity(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		w.crash("b")
 		w.end("c", ref)
-		got, err := w.nodes["a"].Timeline(w.within(time.Minute), leader.TimelineRequest{Instance: ref})
+		got, err := w.nodes["a"].Timeline(w.within(time.Minute), api.TimelineRequest{Instance: ref})
 		if err != nil || got.FirstFailure != 0 || !slices.ContainsFunc(got.Rows[0].Segments, func(s timeline.Segment) bool { return s.Error == "closed" }) {
 			t.Errorf("%+v, %v", got, err)
 		}
 	})
 }
 
-func hasLine(w *testCluster, ref leader.InstanceRef, text string) {
+func hasLine(w *testCluster, ref api.InstanceRef, text string) {
 	w.t.Helper()
 	for name, n := range w.nodes {
-		page, err := n.HistoryLines(w.within(time.Minute), leader.LinesRequest{Instance: ref, Query: timeline.LineQuery{Match: text}})
+		page, err := n.HistoryLines(w.within(time.Minute), api.LinesRequest{Instance: ref, Query: timeline.LineQuery{Match: text}})
 		if err != nil || len(page.Lines) != 1 {
 			w.t.Errorf("%q by way of %s: %+v, %v", text, name, page, err)
 		}
@@ -166,7 +166,7 @@ func TestTimelineOfTokens(t *testing.T) {
 		drawnAfter(w, 40*time.Second, ref, "open, running#1 1m [abc]")
 		token, err := history.ParseAttemptToken(tokens.read()[0])
 		if err == nil {
-			err = w.nodes["a"].CompleteActivity(w.within(time.Minute), leader.CompleteRequest{Token: token, Failure: &history.Failure{Message: "no"}})
+			err = w.nodes["a"].CompleteActivity(w.within(time.Minute), api.CompleteRequest{Token: token, Failure: &history.Failure{Message: "no"}})
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -13,9 +13,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/otelreprise"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -86,7 +86,7 @@ func TestTraceStateGoesAlong(t *testing.T) {
 		traceOf := func(i int, of string) history.Trace {
 			return history.Trace{Parent: fmt.Sprintf("00-%032x-b7ad6b7169203331-01", i+1), State: fmt.Sprintf("%s=%d", of, i)}
 		}
-		var refs []leader.InstanceRef
+		var refs []api.InstanceRef
 		for i := range routes {
 			name := fmt.Sprint("r", i)
 			for name, input := range map[string]any{"route": 0, "attend": nil} {
@@ -105,16 +105,16 @@ func TestTraceStateGoesAlong(t *testing.T) {
 				refs = append(refs, req.Instance)
 			}
 			// A client's event is in another trace than the orchestration that takes it.
-			raise := leader.RaiseRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(name)}, Name: "Begin", Trace: traceOf(routes+i, "who"),
-				Identity: leader.RequestIdentity{ID: name, Sent: time.Now()},
+			raise := api.RaiseRequest{
+				Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(name)}, Name: "Begin", Trace: traceOf(routes+i, "who"),
+				Identity: api.RequestIdentity{ID: name, Sent: time.Now()},
 			}
 			if err := w.nodes["b"].Raise(w.within(time.Minute), raise); err != nil {
 				t.Fatal(err)
 			}
 		}
 		for _, ref := range refs {
-			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), leader.WaitRequest{Instance: ref, Ended: true})
+			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), api.WaitRequest{Instance: ref, Ended: true})
 			if err != nil || got.Status != history.Completed {
 				t.Fatalf("%s: %v %+v, %v", ref.ID, got.Status, got.Failure, err)
 			}

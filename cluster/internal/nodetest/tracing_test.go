@@ -14,15 +14,15 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/otelreprise"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // expectedSpans is what the histories of an instance and of its children say of spans: the
 // trace of what each is a part of, by its own.
 func expectedSpans(t *testing.T, w *testCluster, n *testNode, id history.InstanceID, into map[history.Trace]history.Trace) {
-	page, err := n.History(w.within(time.Minute), leader.HistoryRequest{Instance: leader.InstanceRef{Hub: "default", ID: id}})
+	page, err := n.History(w.within(time.Minute), api.HistoryRequest{Instance: api.InstanceRef{Hub: "default", ID: id}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,9 +95,9 @@ func TestTracesThroughACrash(t *testing.T) {
 				time.Sleep(25 * time.Millisecond) // of the bubble's time: they are in the middle of it
 				w.crash("b")
 			}
-			raise := leader.RaiseRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: "list"}, Name: "Item", Data: history.Payload(fmt.Sprint(i)), Trace: raiseTrace(i),
-				Identity: leader.RequestIdentity{ID: fmt.Sprint("e", i), Sent: time.Now()},
+			raise := api.RaiseRequest{
+				Instance: api.InstanceRef{Hub: "default", ID: "list"}, Name: "Item", Data: history.Payload(fmt.Sprint(i)), Trace: raiseTrace(i),
+				Identity: api.RequestIdentity{ID: fmt.Sprint("e", i), Sent: time.Now()},
 			}
 			if err := w.nodes["a"].Raise(w.within(time.Minute), raise); err != nil {
 				t.Fatal(err)
@@ -105,8 +105,8 @@ func TestTracesThroughACrash(t *testing.T) {
 		}
 		want := map[history.Trace]history.Trace{}
 		for id := range ids {
-			ref := leader.InstanceRef{Hub: "default", ID: id}
-			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), leader.WaitRequest{Instance: ref, Ended: true})
+			ref := api.InstanceRef{Hub: "default", ID: id}
+			got, err := w.nodes["c"].Wait(w.within(2*time.Minute), api.WaitRequest{Instance: ref, Ended: true})
 			if err != nil || got.Status != history.Completed {
 				t.Fatalf("%s: %v, %v", id, got.Status, err)
 			}

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // All waits in this file are in the bubble's time.
@@ -84,7 +84,7 @@ func TestTroubleWaitsForAReleaseOrAJob(t *testing.T) {
 				if w.ready(); onWorkers {
 					startWorker()
 				}
-				orders := make(map[string][]leader.InstanceRef)
+				orders := make(map[string][]api.InstanceRef)
 				for _, group := range []string{"retry", "resolve", "release"} {
 					for _, in := range []string{"local", "ordinary"} {
 						id := group + "-" + in

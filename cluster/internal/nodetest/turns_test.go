@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -34,7 +35,7 @@ func TestBacklogOfScheduledStartsSurvivesItsLeader(t *testing.T) {
 		a := w.nodes["a"]
 		w.eventually(a, "leaders are spread", spreadAsPreferred)
 		due := time.Now().Add(time.Minute)
-		var all []leader.InstanceRef
+		var all []api.InstanceRef
 		for i := range backlog {
 			req := startOf("report", w.idLedBy("b", fmt.Sprint(i, "-")), i)
 			req.ScheduledStart = due.Add(time.Duration(i) * time.Microsecond)

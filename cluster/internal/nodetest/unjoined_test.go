@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestRequestsBeforeTheJoin: a node that knows no layout yet must not take its cluster for an old one, or for
@@ -17,7 +17,7 @@ import (
 func TestRequestsBeforeTheJoin(t *testing.T) {
 	for name, ask := range map[string]func(t *testing.T, w *testCluster, blank *testNode){
 		"a termination reaches the children of earlier executions": func(t *testing.T, w *testCluster, blank *testNode) {
-			if err := blank.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: refOf("root"), Recurse: true}); err != nil {
+			if err := blank.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: refOf("root"), Recurse: true}); err != nil {
 				t.Fatal(err)
 			}
 			w.expectListed(stillOpen, "")
@@ -30,7 +30,7 @@ func TestRequestsBeforeTheJoin(t *testing.T) {
 		},
 		"a start meets the limits": func(t *testing.T, w *testCluster, blank *testNode) {
 			_, err := blank.StartInstance(w.within(time.Minute), startOf("ancestor", "third", kin{}))
-			if _, limited := errors.AsType[*leader.LimitError](err); !limited {
+			if _, limited := errors.AsType[*api.LimitError](err); !limited {
 				t.Errorf("got %v, want a refusal by the limit", err)
 			}
 		},

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // namesField fails unless "why" and "now" say that some work waits for code with a field, and "why" has the ways out.
-func (w *testCluster) namesField(ref leader.InstanceRef, field, command string) {
+func (w *testCluster) namesField(ref api.InstanceRef, field, command string) {
 	w.t.Helper()
 	a, err := w.nodes["a"].Why(w.within(time.Minute), ref)
 	if advice := fmt.Sprint(a.Advice); err != nil || !strings.Contains(a.String(), `field "`+field+`"`) ||
@@ -72,7 +72,7 @@ func TestCallsOutlastARollback(t *testing.T) {
 				s.namesField(s.orders[0], "Discount", "terminate")
 
 				s.order(1, "checkout") // other calls of the same name go on
-				if _, err := s.nodes["a"].Wait(s.within(10*time.Second), leader.WaitRequest{Instance: s.orders[1], Ended: true}); err != nil {
+				if _, err := s.nodes["a"].Wait(s.within(10*time.Second), api.WaitRequest{Instance: s.orders[1], Ended: true}); err != nil {
 					t.Fatal(err)
 				}
 				s.deploy("3", "a", 4, callee)
@@ -159,8 +159,8 @@ func TestAnOperationThatNoCodeRunsCanBeWithdrawn(t *testing.T) {
 		w.ready()
 		withdraw := func(id history.InstanceID) error {
 			d.sent++
-			return w.nodes["a"].Resolve(w.within(time.Minute), leader.ResolveRequest{
-				Activity: leader.PendingActivity{Instance: entityRef(id), TaskID: history.NoID},
+			return w.nodes["a"].Resolve(w.within(time.Minute), api.ResolveRequest{
+				Activity: api.PendingActivity{Instance: entityRef(id), TaskID: history.NoID},
 				Failure:  &history.Failure{Message: "a typo"}, Identity: requestNow("withdraw", d.sent),
 			})
 		}
@@ -209,13 +209,13 @@ func TestASagaDoesNotUndoAWithdrawnOperation(t *testing.T) {
 		s.order(1, "checkout")
 		pass(time.Second)
 		d.has(id, 1)
-		if err := w.nodes["a"].Resolve(w.within(time.Minute), leader.ResolveRequest{
-			Activity: leader.PendingActivity{Instance: entityRef(id), TaskID: history.NoID},
+		if err := w.nodes["a"].Resolve(w.within(time.Minute), api.ResolveRequest{
+			Activity: api.PendingActivity{Instance: entityRef(id), TaskID: history.NoID},
 			Failure:  &history.Failure{Message: "no code"}, Identity: requestNow("withdraw"),
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: s.orders[0], Ended: true}); err != nil {
+		if _, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: s.orders[0], Ended: true}); err != nil {
 			t.Fatal(err)
 		}
 		d.has(id, 0)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func bindMisspeltActivity(r *reprise.Registry, _ string) {
@@ -28,7 +28,7 @@ func TestAdviceForMisspeltNames(t *testing.T) {
 		w.ready()
 		n, activity, run := w.nodes["n1"], w.submit(startOf("typist", "a", 0)), w.submit(startOf("typsit", "b", 0))
 		time.Sleep(time.Minute) // simulated; both get as far as they can
-		for ref, meant := range map[leader.InstanceRef]string{activity: "inspect", run: "typist"} {
+		for ref, meant := range map[api.InstanceRef]string{activity: "inspect", run: "typist"} {
 			a, err := n.Why(w.within(time.Minute), ref)
 			if err != nil || !strings.HasPrefix(a.Advice[0].Text, fmt.Sprintf("If you meant %q", meant)) || !strings.HasPrefix(a.Advice[1].Text, "If the name is right, deploy") && !strings.HasPrefix(a.Advice[1].Text, "If the name is right, start a worker") {
 				t.Errorf("%s: the advice is %q, %v", ref, a.Advice, err)

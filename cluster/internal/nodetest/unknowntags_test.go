@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestUnknownTagFailsItsCall(t *testing.T) {
@@ -43,7 +43,7 @@ func TestOpenRunIgnoresAnUnknownTag(t *testing.T) {
 			t.Fatalf("level %d, %v", level, err)
 		}
 		p = w.puppet("n1", workers.Hello{})
-		p.must(n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "go", Identity: leader.RequestIdentity{ID: "go", Sent: time.Now()}}))
+		p.must(n.Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "go", Identity: api.RequestIdentity{ID: "go", Sent: time.Now()}}))
 		p.decide(p.next(), taggedAction(2, "colour=red"))
 		it := p.next()
 		if it.GetActivityRequest() == nil {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // bindDeaf binds a run that handles the update "ping", waits for the events "Go" and "dry", and then polls for "stop".
@@ -44,13 +44,13 @@ func TestUnreadEventsLockOutOnlyTheirName(t *testing.T) {
 				ref, data := w.launch(n, startOf("deaf", "d", 0)), strconv.Quote(strings.Repeat("x", size))
 				raise := func(name, data string) error {
 					pass(100 * time.Millisecond)
-					return n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: name, Data: history.Payload(data)})
+					return n.Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: name, Data: history.Payload(data)})
 				}
 				var err error
 				for i := 0; i <= 30 && err == nil; i++ {
 					err = raise("Noise", data)
 				}
-				if again := raise("noise", data); !errors.Is(err, leader.ErrFull) || !errors.Is(again, leader.ErrFull) {
+				if again := raise("noise", data); !errors.Is(err, api.ErrFull) || !errors.Is(again, api.ErrFull) {
 					t.Fatalf("the unread name gets %v, and %v", err, again)
 				}
 				_, err = w.update(n, "d", "ping", data, "u")
@@ -77,7 +77,7 @@ func TestAwaitedEventFloodsNoRun(t *testing.T) {
 			ref := w.launch(n, startOf("deaf", "swamped", 0))
 			w.run(n, n, startOf("swamp.sender", "rain", "rain"))
 			pass(time.Second)
-			if err := n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "go", Data: history.Payload(`""`)}); err != nil {
+			if err := n.Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "go", Data: history.Payload(`""`)}); err != nil {
 				t.Fatal(err)
 			}
 			w.run(n, n, startOf("swamp.sender", "dry", "dry"))
@@ -103,7 +103,7 @@ func TestWaitingEventDoesNotLockOutItsName(t *testing.T) {
 					if pass(10 * time.Millisecond); i >= 100 {
 						name = "stop"
 					}
-					if err := n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: name}); err != nil {
+					if err := n.Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: name}); err != nil {
 						t.Fatalf("event %d: %v", i, err)
 					}
 				}

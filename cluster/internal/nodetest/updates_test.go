@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -51,9 +51,9 @@ func bindPurse(r *reprise.Registry) {
 
 func (w *testCluster) update(n *testNode, id, name, in, request string) (string, error) {
 	w.t.Helper()
-	r, err := n.Update(w.within(time.Minute), leader.UpdateRequest{
-		Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)}, Name: name, Input: history.Payload(in),
-		Identity: leader.RequestIdentity{ID: request, Sent: time.Now()},
+	r, err := n.Update(w.within(time.Minute), api.UpdateRequest{
+		Instance: api.InstanceRef{Hub: "default", ID: history.InstanceID(id)}, Name: name, Input: history.Payload(in),
+		Identity: api.RequestIdentity{ID: request, Sent: time.Now()},
 	})
 	if err == nil && r.Failure != nil {
 		err = reprise.ErrorOf(reprise.JSON, r.Failure)
@@ -85,8 +85,8 @@ func TestUpdatesThroughCrashes(t *testing.T) {
 			}
 			sent := time.Now()
 			for range 2 {
-				r, err := w.nodes["a"].Update(w.within(time.Minute), leader.UpdateRequest{
-					Instance: req.Instance, Name: "deposit", Input: history.Payload("10"), Identity: leader.RequestIdentity{ID: fmt.Sprint("d", i), Sent: sent},
+				r, err := w.nodes["a"].Update(w.within(time.Minute), api.UpdateRequest{
+					Instance: req.Instance, Name: "deposit", Input: history.Payload("10"), Identity: api.RequestIdentity{ID: fmt.Sprint("d", i), Sent: sent},
 				})
 				if err != nil || string(r.Result) != fmt.Sprint(10*(i+1)) {
 					t.Fatalf("deposit %d: %s, %+v, %v", i, r.Result, r.Failure, err)

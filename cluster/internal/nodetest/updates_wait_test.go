@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // An update may be replied to later than requests are remembered. Whoever waits for it
@@ -36,7 +36,7 @@ func TestUpdateThatWaitsForLong(t *testing.T) {
 		w.ready()
 		a := w.nodes["a"]
 		req := startOf("committee", "c", 0)
-		for _, start := range []leader.StartRequest{req, startOf("purse", "acc", 1)} {
+		for _, start := range []api.StartRequest{req, startOf("purse", "acc", 1)} {
 			if _, err := a.StartInstance(w.within(time.Minute), start); err != nil {
 				t.Fatal(err)
 			}
@@ -47,9 +47,9 @@ func TestUpdateThatWaitsForLong(t *testing.T) {
 		go func() { // answers are forgotten with the entries of others
 			defer close(busy)
 			for i := 0; ctx.Err() == nil; i++ {
-				_, _ = a.Update(ctx, leader.UpdateRequest{
-					Instance: leader.InstanceRef{Hub: "default", ID: "acc"}, Name: "deposit", Input: history.Payload("1"),
-					Identity: leader.RequestIdentity{ID: fmt.Sprint("d", i), Sent: time.Now()},
+				_, _ = a.Update(ctx, api.UpdateRequest{
+					Instance: api.InstanceRef{Hub: "default", ID: "acc"}, Name: "deposit", Input: history.Payload("1"),
+					Identity: api.RequestIdentity{ID: fmt.Sprint("d", i), Sent: time.Now()},
 				})
 				select {
 				case <-time.After(20 * time.Second):
@@ -58,9 +58,9 @@ func TestUpdateThatWaitsForLong(t *testing.T) {
 			}
 		}()
 		began := time.Now()
-		r, err := a.Update(w.within(20*time.Minute), leader.UpdateRequest{
+		r, err := a.Update(w.within(20*time.Minute), api.UpdateRequest{
 			Instance: req.Instance, Name: "approve", Input: history.Payload("21"),
-			Identity: leader.RequestIdentity{ID: "u", Sent: time.Now()},
+			Identity: api.RequestIdentity{ID: "u", Sent: time.Now()},
 		})
 		if err != nil || string(r.Result) != "42" {
 			t.Errorf("after %v: %s, %+v, %v", time.Since(began), r.Result, r.Failure, err)

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestStartMeetsAnotherOrchestrator(t *testing.T) {
@@ -29,9 +29,9 @@ func TestStartMeetsAnotherOrchestrator(t *testing.T) {
 		}
 		w.three()
 		w.mustStart(startOf("place", "o1", 0)) // it stays pending
-		again := func(name, request string) leader.StartRequest {
+		again := func(name, request string) api.StartRequest {
 			req := startOf(name, request, 0)
-			req.Instance.ID, req.Reuse = "o1", leader.ReusePolicy{history.Pending: leader.KeepExisting}
+			req.Instance.ID, req.Reuse = "o1", api.ReusePolicy{history.Pending: api.ReuseKeep}
 			return req
 		}
 		w.mustStart(again("place", "same"))
@@ -58,7 +58,7 @@ func TestStartMeetsAnotherOrchestrator(t *testing.T) {
 			w.crash(node)
 			w.start(node, 3)
 			w.ready()
-			if _, err := w.nodes[node].StartInstance(w.within(time.Minute), once); !errors.Is(err, leader.ErrOtherOrchestrator) {
+			if _, err := w.nodes[node].StartInstance(w.within(time.Minute), once); !errors.Is(err, api.ErrOtherOrchestrator) {
 				t.Errorf("by way of %s: %v", node, err)
 			}
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -55,7 +54,7 @@ func TestVersionsThroughACrash(t *testing.T) {
 		w.eventually(w.nodes["a"], "versions are told", func(d api.Cluster) bool {
 			return slices.ContainsFunc(d.Nodes, func(n api.Node) bool { return slices.Contains(n.Orchestrations, "stepper@2.0") })
 		})
-		var all []leader.StartRequest
+		var all []api.StartRequest
 		for i, version := range []string{"1.0", "2", "1", "2.0", "1.0", "2.0", "3.0"} {
 			req := startOf("stepper", fmt.Sprint("s", i), 5)
 			req.Version = version
@@ -67,19 +66,19 @@ func TestVersionsThroughACrash(t *testing.T) {
 		time.Sleep(300 * time.Millisecond) // of the bubble's time: they are in the middle of it
 		w.crash("c")
 		for _, req := range all[:6] {
-			in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
+			in, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
 			want := map[string]string{"1.0": `"1.0 ran 1.0"`, "1": `"1.0 ran 1"`, "2": `"2.0 ran 2"`, "2.0": `"2.0 ran 2.0"`}[req.Version]
 			if err != nil || string(in.Output) != want {
 				t.Errorf("version %s: %s %s, want %s; %v", req.Version, in.Status, in.Output, want, err)
 			}
 		}
 		last := all[6]
-		in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: last.Instance})
+		in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: last.Instance})
 		if err != nil || len(in.Waiting) != 1 || in.Waiting[0] != `a node that binds orchestrator "stepper" in version "3.0"` || !strings.Contains(in.Parked, `version "3.0"`) {
 			t.Errorf("version 3.0: %s, parked %q, waits for %q; %v", in.Status, in.Parked, in.Waiting, err)
 		}
 		w.start("c", 3, "stepper@3.0")
-		in, err = w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: last.Instance, Ended: true, Payloads: true})
+		in, err = w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: last.Instance, Ended: true, Payloads: true})
 		if err != nil || string(in.Output) != `"3.0 ran 3.0"` {
 			t.Errorf("version 3.0: %s %s, %v", in.Status, in.Output, err)
 		}
@@ -94,7 +93,7 @@ func TestNextVersionOnOtherNodes(t *testing.T) {
 		w.start("b", 3, "mover@2.0")
 		w.start("c", 3)
 		w.ready()
-		var all []leader.StartRequest
+		var all []api.StartRequest
 		for i := range 6 {
 			req := startOf("mover", fmt.Sprint("m", i), 1)
 			req.Version = "1.0"
@@ -105,7 +104,7 @@ func TestNextVersionOnOtherNodes(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second) // of the bubble's time: they have come to version 3
 		for _, req := range all {
-			in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: req.Instance})
+			in, err := w.nodes["a"].Status(w.within(time.Minute), api.StatusRequest{Instance: req.Instance})
 			if err != nil || len(in.Waiting) != 1 || in.Waiting[0] != `a node that binds orchestrator "mover" in version "3.0"` {
 				t.Errorf("%s: %s waits for %q; %v", req.Instance.ID, in.Status, in.Waiting, err)
 			}
@@ -113,7 +112,7 @@ func TestNextVersionOnOtherNodes(t *testing.T) {
 		w.crash("b")
 		w.start("b", 3, "mover@3.0")
 		for _, req := range all {
-			in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
+			in, err := w.nodes["a"].Wait(w.within(time.Minute), api.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
 			if err != nil || string(in.Output) != `"3.0 ran 3.0"` {
 				t.Errorf("%s: %s %s, %v", req.Instance.ID, in.Status, in.Output, err)
 			}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var stages = reprise.NewOrchestrator[int, int]("stages")
@@ -39,18 +39,18 @@ func bindStages(r *reprise.Registry, _ string) {
 // watcher watches an instance by way of one node.
 type watcher struct {
 	node string
-	told chan leader.Instance // closed at the end
-	last int                  // the newest stage that was read from told
+	told chan api.Instance // closed at the end
+	last int               // the newest stage that was read from told
 }
 
-func watch(w *testCluster, node string, ref leader.InstanceRef) *watcher {
-	x := &watcher{node: node, told: make(chan leader.Instance, 1000)}
+func watch(w *testCluster, node string, ref api.InstanceRef) *watcher {
+	x := &watcher{node: node, told: make(chan api.Instance, 1000)}
 	n, ctx := w.nodes[node], w.within(time.Hour)
 	go func() {
 		defer close(x.told)
-		var seen leader.Seen
+		var seen api.Seen
 		for {
-			a, err := n.Watch(ctx, leader.WatchRequest{Instance: ref, Seen: seen})
+			a, err := n.Watch(ctx, api.WatchRequest{Instance: ref, Seen: seen})
 			if err != nil {
 				w.t.Errorf("watch by way of %s: %v", node, err)
 				return
@@ -67,7 +67,7 @@ func watch(w *testCluster, node string, ref leader.InstanceRef) *watcher {
 
 // until reads what the watcher was told until it was told of a stage, and checks that it
 // never went back.
-func (x *watcher) until(t *testing.T, stage int) leader.Instance {
+func (x *watcher) until(t *testing.T, stage int) api.Instance {
 	t.Helper()
 	for in := range x.told {
 		var n int
@@ -87,7 +87,7 @@ func (x *watcher) until(t *testing.T, stage int) leader.Instance {
 		}
 	}
 	t.Fatalf("by way of %s: the watcher was never told of stage %d", x.node, stage)
-	return leader.Instance{}
+	return api.Instance{}
 }
 
 // Watchers on two nodes follow an instance whose leader dies, comes back and dies again:
@@ -103,7 +103,7 @@ func TestWatchThroughCrashes(t *testing.T) {
 		w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
 		const count = 60
 		req := startOf("stages", w.idLedBy("c", "s"), count)
-		if _, err := w.nodes["a"].Watch(w.within(time.Minute), leader.WatchRequest{Instance: req.Instance}); !errors.Is(err, leader.ErrNotFound) {
+		if _, err := w.nodes["a"].Watch(w.within(time.Minute), api.WatchRequest{Instance: req.Instance}); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("watch of nobody: %v", err)
 		}
 		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), req); err != nil {
@@ -120,7 +120,7 @@ func TestWatchThroughCrashes(t *testing.T) {
 			case 30:
 				w.eventually(w.nodes["a"], "the leader is back", spreadAsPreferred)
 			}
-			raise := leader.RaiseRequest{Instance: req.Instance, Name: "item", Data: history.Payload(fmt.Sprint(i)), Identity: leader.RequestIdentity{ID: fmt.Sprint("e", i), Sent: time.Now()}}
+			raise := api.RaiseRequest{Instance: req.Instance, Name: "item", Data: history.Payload(fmt.Sprint(i)), Identity: api.RequestIdentity{ID: fmt.Sprint("e", i), Sent: time.Now()}}
 			if err := w.nodes["a"].Raise(w.within(time.Minute), raise); err != nil {
 				t.Fatalf("raise %d: %v", i, err)
 			}
@@ -135,7 +135,7 @@ func TestWatchThroughCrashes(t *testing.T) {
 				t.Errorf("by way of %s, after the end: %+v", x.node, in)
 			}
 		}
-		in, err := w.nodes["b"].Watch(w.within(time.Minute), leader.WatchRequest{Instance: req.Instance})
+		in, err := w.nodes["b"].Watch(w.within(time.Minute), api.WatchRequest{Instance: req.Instance})
 		if err != nil || in.Instance.Status != history.Completed || string(in.Instance.Output) != fmt.Sprint(count) {
 			t.Errorf("after the end: %+v, %v", in.Instance, err)
 		}

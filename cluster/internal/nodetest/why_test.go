@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/why"
 )
 
@@ -130,27 +130,27 @@ func (q *inquiry) limitHub(activities int) {
 // obey does what a command would do.
 func (q *inquiry) obey(command []string) {
 	n, ctx, who, ref, null := q.liveNode(), q.within(time.Minute), requestNow("advice", 0), refOf(command[2]), history.Payload("null")
-	activity := func() leader.PendingActivity {
+	activity := func() api.PendingActivity {
 		task, err := strconv.Atoi(command[3])
 		q.must(err)
-		return leader.PendingActivity{Instance: ref, TaskID: int32(task)}
+		return api.PendingActivity{Instance: ref, TaskID: int32(task)}
 	}
 	switch command[1] {
 	case "raise":
-		q.must(n.Raise(ctx, leader.RaiseRequest{Instance: ref, Name: command[3], Identity: who}))
+		q.must(n.Raise(ctx, api.RaiseRequest{Instance: ref, Name: command[3], Identity: who}))
 	case "retry":
 		q.bankOpen.Store(true)
-		q.must(n.RetryNow(ctx, leader.RetryNowRequest{Activity: activity(), Identity: who}))
+		q.must(n.RetryNow(ctx, api.RetryNowRequest{Activity: activity(), Identity: who}))
 	case "resolve":
-		q.must(n.Resolve(ctx, leader.ResolveRequest{Activity: activity(), Result: null, Identity: who}))
+		q.must(n.Resolve(ctx, api.ResolveRequest{Activity: activity(), Result: null, Identity: who}))
 	case "complete":
 		token, err := history.ParseAttemptToken(command[2])
 		q.must(err)
-		q.must(n.CompleteActivity(ctx, leader.CompleteRequest{Token: token, Result: null, Identity: who}))
+		q.must(n.CompleteActivity(ctx, api.CompleteRequest{Token: token, Result: null, Identity: who}))
 	case "resume":
-		q.must(n.Resume(ctx, leader.ResumeRequest{Instance: ref, Identity: who}))
+		q.must(n.Resume(ctx, api.ResumeRequest{Instance: ref, Identity: who}))
 	case "cancel":
-		q.must(n.Cancel(ctx, leader.CancelRequest{Instance: ref, Identity: who}))
+		q.must(n.Cancel(ctx, api.CancelRequest{Instance: ref, Identity: who}))
 	case "hub":
 		q.limitHub(30)
 	default:
@@ -227,7 +227,7 @@ func TestWhy(t *testing.T) {
 		}},
 		{"suspended", func(q *inquiry) {
 			q.begin(puzzle, "it", "work")
-			q.must(q.liveNode().Suspend(q.within(time.Minute), leader.SuspendRequest{Instance: refOf("it"), Reason: "audit"}))
+			q.must(q.liveNode().Suspend(q.within(time.Minute), api.SuspendRequest{Instance: refOf("it"), Reason: "audit"}))
 		}, "it:resume", `"audit"`, "Resume", nil},
 		{"no leader", func(q *inquiry) {
 			q.begin(puzzle, "it", "work")
@@ -269,7 +269,7 @@ func TestWhy(t *testing.T) {
 				} else {
 					c.follow(q)
 				}
-				_, err := q.liveNode().Wait(w.within(3*time.Minute), leader.WaitRequest{Instance: refOf("it"), Ended: true})
+				_, err := q.liveNode().Wait(w.within(3*time.Minute), api.WaitRequest{Instance: refOf("it"), Ended: true})
 				if after := q.ask(); err != nil || len(after.Chain) > 0 {
 					t.Errorf("after the advice: %v: %v", err, after)
 				}

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // whySays checks the answer to "why" at n3, or at the only node, after all that can begin has begun.
-func (w *testCluster) whySays(ref leader.InstanceRef, want ...string) {
+func (w *testCluster) whySays(ref api.InstanceRef, want ...string) {
 	w.t.Helper()
 	answer, err := cmp.Or(w.nodes["n3"], w.nodes["n1"]).Why(w.within(time.Minute), ref)
 	if err != nil {
@@ -108,7 +108,7 @@ func TestWhyKnowsTheStepsOfGoWorkers(t *testing.T) {
 		reprise.Bind(r, order.Version("1"), func(o *reprise.Orchestration, _ int) (int, error) { return item.Await(o) })
 		slow := reprise.NewOperation[int, int](reprise.NewEntity[int]("mill"), "grind")
 		reprise.Bind(r, slow, func(*reprise.EntityContext, *int, int) (int, error) { <-hold; return 0, nil })
-		start := func(id, version string) leader.InstanceRef {
+		start := func(id, version string) api.InstanceRef {
 			req := startOf("order", id, 0)
 			req.Version = version
 			defer settleWork()
@@ -128,14 +128,14 @@ func TestWhyKnowsTheStepsOfGoWorkers(t *testing.T) {
 		if err != nil || len(uses) != 2 || uses[0].Workers != 1 || uses[1].Workers != 0 {
 			t.Errorf("the code in use is %+v, %v", uses, err)
 		}
-		w.signal(w.nodes["n1"], "@mill@1", "grind", 1, leader.RequestIdentity{})
+		w.signal(w.nodes["n1"], "@mill@1", "grind", 1, api.RequestIdentity{})
 		settleWork()
 		w.whySays(refOf("@mill@1"), `It runs on worker "w1".`, "the log of its worker")
 		close(hold)
 		settleWork()
 
 		g.stop()
-		w.signal(w.nodes["n1"], "@mill@1", "grind", 1, leader.RequestIdentity{})
+		w.signal(w.nodes["n1"], "@mill@1", "grind", 1, api.RequestIdentity{})
 		three := start("three", "1")
 		w.whySays(three, `for a worker that runs version "1" of orchestrator "order"`, "no worker that binds it is connected", "autoscaler")
 		w.whySays(refOf("@mill@1"), "no worker that binds it is connected", `Start a worker that binds entity "mill"`)

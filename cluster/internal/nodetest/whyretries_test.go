@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -92,7 +92,7 @@ func TestRetriesInCodeAreNamed(t *testing.T) {
 				time.Sleep(17 * time.Second) // now it is listed by what it waits for
 				check()
 
-				q.must(q.liveNode().Terminate(q.within(time.Minute), leader.TerminateRequest{Instance: refOf("it")}))
+				q.must(q.liveNode().Terminate(q.within(time.Minute), api.TerminateRequest{Instance: refOf("it")}))
 				o, err := q.liveNode().Overview(q.within(time.Minute), "default")
 				if err != nil || slices.ContainsFunc(o.Troubles, func(g history.Trouble) bool { return g.Kind == history.TroubleActivity }) {
 					t.Errorf("after its end: %+v, %v", o.Troubles, err)

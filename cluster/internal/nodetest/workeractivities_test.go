@@ -9,17 +9,17 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // heldAttempt is an attempt that a worker on n2 has had for two seconds. A worker on n3 is idle.
 type heldAttempt struct {
 	*testCluster
-	ref           leader.InstanceRef
+	ref           api.InstanceRef
 	holder, other *puppet
 	item          *dt.WorkItem
 }
@@ -165,14 +165,14 @@ func TestASlowAttemptOutlivesItsNode(t *testing.T) {
 			h.holder.node = h.start("n2", 3)
 			for range 20 {
 				h.other.getsNothing()
-				h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), leader.HeartbeatRequest{Token: h.token()}))
+				h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), api.HeartbeatRequest{Token: h.token()}))
 			}
 			h.endsByHolder()
 		},
 		"the heartbeats end": func(h *heldAttempt) {
 			h.loseNode()
 			wait(h)
-			h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), leader.HeartbeatRequest{Token: h.token()}))
+			h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), api.HeartbeatRequest{Token: h.token()}))
 			wait(h)
 			h.other.getsNothing()
 			h.endsByOther()
@@ -197,7 +197,7 @@ func TestOptionsOfAnAttemptWhoseNodeIsGone(t *testing.T) {
 		h.endsByOther()
 	})
 	attemptCase{"n1", options{reprise.HeartbeatTimeout(10 * time.Second)}}.run(t, "so does its heartbeat timeout", func(h *heldAttempt) {
-		h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), leader.HeartbeatRequest{Token: h.token()}))
+		h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), api.HeartbeatRequest{Token: h.token()}))
 		pass(time.Second)
 		h.loseNode()
 		h.other.getsNothing()

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // decideInSagas answers like code that can clean up that names its sagas.
@@ -25,12 +25,12 @@ func (p *puppet) decideInSagas(sagas string, actions ...*dt.OrchestratorAction) 
 }
 
 func TestSDKTerminationNamesOnlyOpenSagas(t *testing.T) {
-	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+	withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 		p.decideInSagas(`"a":false`, stepAction(1, "charge", "step=a", "saga=a"))
 		p.finish(p.next(), "1")
 		p.decideInSagas(`"a":true,"b":false`, stepAction(2, "book", "step=b", "saga=b"))
 		p.next()
-		p.must(p.node.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}))
+		p.must(p.node.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: ref}))
 		if got := history.DescribeSteps(w.endsAs(ref, history.Terminated, "").ToCheck); got != `activity "book" may not have been undone` {
 			p.t.Errorf("it names %s", got)
 		}
@@ -38,10 +38,10 @@ func TestSDKTerminationNamesOnlyOpenSagas(t *testing.T) {
 }
 
 func TestSDKTerminationNamesARunningActivity(t *testing.T) {
-	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+	withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 		p.decideIn2(p.next(), stepAction(1, "charge"))
 		p.next()
-		p.must(p.node.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}))
+		p.must(p.node.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: ref}))
 		if got := history.DescribeSteps(w.endsAs(ref, history.Terminated, "").ToCheck); got != `the outcome of activity "charge" is unknown` {
 			p.t.Errorf("it names %s", got)
 		}
@@ -49,7 +49,7 @@ func TestSDKTerminationNamesARunningActivity(t *testing.T) {
 }
 
 func TestSDKSuccessComesAtOnceAndItsUndoWaits(t *testing.T) {
-	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+	withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 		p.decideIn2(p.next(), stepAction(1, "charge", "step=a", "timeout=1s", "attempts=2"))
 		hanging, refund := p.next(), stepAction(2, "refund", "undoes=a")
 		p.finish(p.next(), "1")
@@ -67,7 +67,7 @@ func TestSDKSuccessComesAtOnceAndItsUndoWaits(t *testing.T) {
 }
 
 func TestSDKDoesNotRetryACanceledStep(t *testing.T) {
-	withScript(t, func(_ *testCluster, p *puppet, ref leader.InstanceRef) {
+	withScript(t, func(_ *testCluster, p *puppet, ref api.InstanceRef) {
 		p.decideIn2(p.next(), childAction(1, "child"))
 		p.decide(p.next())
 		p.cancelRun(ref)
@@ -80,15 +80,15 @@ func TestSDKDoesNotRetryACanceledStep(t *testing.T) {
 }
 
 func TestSDKCleanupOutlastsASuspensionAndSparesItsUndo(t *testing.T) {
-	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+	withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 		p.decideIn2(p.next())
 		p.cancelRun(ref)
 		p.decideIn2(p.next(), stepAction(1, "release"))
 		release := p.next()
-		p.must(p.node.Suspend(w.within(time.Minute), leader.SuspendRequest{Instance: ref}))
+		p.must(p.node.Suspend(w.within(time.Minute), api.SuspendRequest{Instance: ref}))
 		p.finish(release, "1")
 		pass(2 * reprise.FinishLimit)
-		p.must(p.node.Resume(w.within(time.Minute), leader.ResumeRequest{Instance: ref}))
+		p.must(p.node.Resume(w.within(time.Minute), api.ResumeRequest{Instance: ref}))
 		refund := childAction(2, "child")
 		refund.GetCreateSubOrchestration().Tags = map[string]string{"reprise.undoes": "charge"}
 		p.decideIn2(p.turnWith(toldOfCancel+" 1:ok"), refund)
@@ -101,7 +101,7 @@ func TestSDKCleanupOutlastsASuspensionAndSparesItsUndo(t *testing.T) {
 }
 
 func TestSDKMismatchParksARunThatCleansUp(t *testing.T) {
-	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+	withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 		p.decideIn2(p.next(), stepAction(1, "charge", "step=a"))
 		p.finish(p.next(), "1")
 		p.decideIn2(p.next(), throwAction("NonDeterminismError"))

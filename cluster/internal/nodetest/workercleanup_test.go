@@ -12,10 +12,10 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // decideIn2 answers like code that can clean up, with the custom status 7.
@@ -66,15 +66,15 @@ func throwAction(name string) *dt.OrchestratorAction {
 	return a
 }
 
-func (p *puppet) cancelRun(ref leader.InstanceRef) {
+func (p *puppet) cancelRun(ref api.InstanceRef) {
 	p.t.Helper()
-	p.must(p.node.Cancel(p.t.Context(), leader.CancelRequest{Instance: ref, Reason: "no"}))
+	p.must(p.node.Cancel(p.t.Context(), api.CancelRequest{Instance: ref, Reason: "no"}))
 }
 
 const toldOfCancel = `edition2 cancel{"reason":"no","timeout":false}`
 
 // withScript runs a test on one node, with a worker that is about to get the first turn of a run.
-func withScript(t *testing.T, f func(*testCluster, *puppet, leader.InstanceRef)) {
+func withScript(t *testing.T, f func(*testCluster, *puppet, api.InstanceRef)) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.start("n1", 1)
 		w.ready()
@@ -144,7 +144,7 @@ func TestSDKCleanupEnds(t *testing.T) {
 		"continues": {endAction(history.ContinuedAsNew, "0"), history.Canceled},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+			withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 				p.decideIn2(p.next(), childAction(1, "child"))
 				p.decide(p.next())
 				p.cancelRun(ref)
@@ -159,10 +159,10 @@ func TestSDKCleanupEnds(t *testing.T) {
 
 // Otherwise the code would ship after the charge, and the server would take that for cleanup.
 func TestSDKCleanupBeginsBeforeTheResultsOfItsTurn(t *testing.T) {
-	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+	withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 		p.decideIn2(p.next(), stepAction(1, "charge"))
 		charge := p.next()
-		p.must(p.node.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "reprise.cancel"}))
+		p.must(p.node.Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "reprise.cancel"}))
 		busy := p.turnWith("edition2")
 		p.finish(charge, "1")
 		pass(time.Second)
@@ -197,7 +197,7 @@ func TestSDKCleanupBeginsInTheFirstTurnAfterAContinueAsNew(t *testing.T) {
 }
 
 func TestSDKRulesAreThoseOfTheFirstTurn(t *testing.T) {
-	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+	withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 		p.decideIn2(p.next(), stepAction(0, "first"))
 		p.finish(p.next(), "1")
 		it, next := p.turnWith("edition2 0:ok"), endAction(history.ContinuedAsNew, "0")
@@ -213,7 +213,7 @@ func TestSDKRulesAreThoseOfTheFirstTurn(t *testing.T) {
 }
 
 func TestSDKOutcomeIsUnknownAfterATimeout(t *testing.T) {
-	withScript(t, func(_ *testCluster, p *puppet, _ leader.InstanceRef) {
+	withScript(t, func(_ *testCluster, p *puppet, _ api.InstanceRef) {
 		p.decide(p.next(), childAction(1, "child"))
 		p.decide(p.next(), stepAction(1, "declined"))
 		p.finish(p.next(), "")

@@ -22,7 +22,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // These tests are about IDs and values that come from users' data.
@@ -205,7 +204,7 @@ func TestFailureOfAnInvalidCallSurvivesItsLeader(t *testing.T) {
 }
 
 // failsWith checks that an answer is accepted, and fails its orchestration.
-func failsWith(t *testing.T, w *testCluster, p *puppet, want string, actions ...*dt.OrchestratorAction) leader.Instance {
+func failsWith(t *testing.T, w *testCluster, p *puppet, want string, actions ...*dt.OrchestratorAction) api.Instance {
 	t.Helper()
 	ref := w.submit(startOf("script", rand.Text(), 0))
 	p.decide(p.next(), actions...)
@@ -260,7 +259,7 @@ func TestRewindMakesAnInvalidCallAnew(t *testing.T) {
 		it := p.next()
 		p.decide(it, endActionOf(history.Failed, &dt.CompleteOrchestrationAction{FailureDetails: failureOfCall(it)}))
 		w.endsAs(ref, history.Failed, "")
-		p.must(w.nodes["n1"].Rewind(t.Context(), leader.RewindRequest{Instance: ref, Guard: decide(history.Ignore, "child")})) // it gets another ID
+		p.must(w.nodes["n1"].Rewind(t.Context(), api.RewindRequest{Instance: ref, Guard: decide(history.Ignore, "child")})) // it gets another ID
 		if it = p.next(); len(it.GetOrchestratorRequest().PastEvents) > 0 {
 			t.Fatalf("the history still has %v", it.GetOrchestratorRequest().PastEvents)
 		}
@@ -287,10 +286,10 @@ func TestOperatorsMeetAnInvalidChild(t *testing.T) {
 		p.decide(p.next(), childAction(1, "orders\x001"), childAction(2, "valid"))
 		p.decide(p.next())
 		p.decide(p.next())
-		p.must(n.Terminate(ctx, leader.TerminateRequest{Instance: running, Recurse: true}))
+		p.must(n.Terminate(ctx, api.TerminateRequest{Instance: running, Recurse: true}))
 		w.endsAs(refOf("valid"), history.Terminated, "")
-		for ref, want := range map[leader.InstanceRef]int64{failed: 1, running: 2} {
-			if purged, err := n.Purge(ctx, leader.PurgeRequest{Instance: ref}, true); purged != want || err != nil {
+		for ref, want := range map[api.InstanceRef]int64{failed: 1, running: 2} {
+			if purged, err := n.Purge(ctx, api.PurgeRequest{Instance: ref}, true); purged != want || err != nil {
 				t.Errorf("purged %d instances with %s, want %d: %v", purged, ref.ID, want, err)
 			}
 		}
@@ -303,7 +302,7 @@ func TestRewindStartsNoInvalidChild(t *testing.T) {
 		ref := w.submit(startOf("script", "a", 0))
 		p.decide(p.next(), taskAction(0, "flaky", ""))
 		flaky := p.next()
-		p.must(w.nodes["n1"].Raise(t.Context(), leader.RaiseRequest{Instance: ref, Name: "go"}))
+		p.must(w.nodes["n1"].Raise(t.Context(), api.RaiseRequest{Instance: ref, Name: "go"}))
 		step := p.next()
 		p.finish(flaky, "")
 		p.getsNothing()
@@ -312,7 +311,7 @@ func TestRewindStartsNoInvalidChild(t *testing.T) {
 		p.decide(p.next(), endActionOf(history.Failed, &dt.CompleteOrchestrationAction{FailureDetails: &dt.TaskFailureDetails{ErrorMessage: "broken"}}))
 		w.endsAs(ref, history.Failed, "")
 
-		p.must(w.nodes["n1"].Rewind(t.Context(), leader.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "flaky")}))
+		p.must(w.nodes["n1"].Rewind(t.Context(), api.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "flaky")}))
 		w.checkRows()
 		if step = p.next(); failureOfCall(step) == nil {
 			t.Fatalf("got %v, want the failure of the call", step)
@@ -382,14 +381,14 @@ func TestInvalidActionOfAnEntityFailsItsOperation(t *testing.T) {
 			i++
 			id := history.EntityID("box", fmt.Sprint(i))
 			for _, operation := range "aabccbd" {
-				w.signal(n, id, string(operation), 1, leader.RequestIdentity{})
+				w.signal(n, id, string(operation), 1, api.RequestIdentity{})
 			}
 			p := w.puppet("n1", workers.Hello{})
 			runOperations(p, 7, bad)
 			p.getsNothing()
 			p.leave()
 			<-p.ended
-			if e, err := n.Entity(t.Context(), leader.EntityStatusRequest{Entity: entityRef(id), State: true}); err != nil || string(e.State) != "aaccd" || e.Backlog != 0 {
+			if e, err := n.Entity(t.Context(), api.EntityStatusRequest{Entity: entityRef(id), State: true}); err != nil || string(e.State) != "aaccd" || e.Backlog != 0 {
 				t.Errorf("%s: the entity has the state %q, and %d operations wait: %v", want, e.State, e.Backlog, err)
 			}
 			var failed []history.FailedSignal

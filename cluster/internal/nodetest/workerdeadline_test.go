@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The worker must notice nothing of the timer for the deadline, also after a new leader has read the history.
@@ -46,7 +46,7 @@ func TestDeadlineOnAWorker(t *testing.T) {
 		if in := w.endsAs(ref, history.Canceled, ""); !strings.Contains(in.Failure.Message, "deadline has passed") {
 			t.Errorf("it has ended with %+v", in.Failure)
 		}
-		w.endsAs(leader.InstanceRef{Hub: ref.Hub, ID: "child"}, history.Canceled, "")
+		w.endsAs(api.InstanceRef{Hub: ref.Hub, ID: "child"}, history.Canceled, "")
 		p.getsNothing()
 	})
 }
@@ -85,7 +85,7 @@ func TestRewindOnAWorkerMovesTheDeadline(t *testing.T) {
 		ref := w.submit(req)
 		p.decide(p.next(), endAction(history.Failed, ""))
 		time.Sleep(2 * req.Timeout) // until the old deadline has passed
-		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
+		p.must(n.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref}))
 		p.decide(p.next())
 		w.endsAs(ref, history.Canceled, "")
 	})
@@ -115,7 +115,7 @@ func TestRewindOnAWorkerWithDeadlineKeepsChildren(t *testing.T) {
 		p.decide(p.next(), end)
 		w.endsAs(ref, history.Failed, "")
 
-		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "flaky")}))
+		p.must(n.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "flaky")}))
 		var activity *dt.WorkItem
 		for range 2 { // in any order
 			if it := p.next(); it.GetActivityRequest() != nil {

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The leader counts slow episodes of Go code by name, in all task hubs together.
@@ -46,7 +46,7 @@ func TestFiltersOfOneTaskHubLeaveRoomForOthers(t *testing.T) {
 				ended <- n.ConnectWorker(t.Context(), workers.Hello{Caller: workers.Caller{Hub: "greedy"}, Request: req}, func(*dt.WorkItem) error { return nil })
 			}()
 		}
-		if err := <-ended; !errors.Is(err, leader.ErrOverloaded) {
+		if err := <-ended; !errors.Is(err, api.ErrOverloaded) {
 			t.Errorf("one worker too many gets %v", err)
 		}
 		w.puppet("n1", workers.Hello{Request: req})

@@ -10,12 +10,12 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const operationTimeout = 30 * time.Second
@@ -62,7 +62,7 @@ func (p *puppet) operate(it *dt.WorkItem, state string, actions ...*dt.Operation
 func (h *heldEntity) endsWith(state string, waiting int) {
 	h.t.Helper()
 	h.until("the state is "+state, func() bool {
-		e, err := h.nodes["n3"].Entity(h.within(time.Minute), leader.EntityStatusRequest{Entity: entityRef(h.id), State: true})
+		e, err := h.nodes["n3"].Entity(h.within(time.Minute), api.EntityStatusRequest{Entity: entityRef(h.id), State: true})
 		return err == nil && string(e.State) == state && e.Backlog == waiting
 	})
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // stepTimeout is short in these tests, because simulated time costs processor time.
@@ -92,7 +91,7 @@ func TestStepWaitsBehindHundredsOfActivities(t *testing.T) {
 func TestStepsThatAWorkerHasNoRoomForFollowLater(t *testing.T) {
 	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
 		s := w.sdkWorker("n2", inOrder)
-		refs := []leader.InstanceRef{w.submit(startOf("go.naps", "long", naps{1, 5 * stepTimeout}))}
+		refs := []api.InstanceRef{w.submit(startOf("go.naps", "long", naps{1, 5 * stepTimeout}))}
 		w.until("the activity runs", func() bool { return s.activities() > 0 })
 		for i := range 8 {
 			refs = append(refs, w.submit(startOf("naps", w.idLedBy("n1", fmt.Sprint(i)), naps{})))
@@ -169,10 +168,10 @@ func TestLateAnswerDoesNotCountForTheNextExecution(t *testing.T) {
 		ref := w.submit(start)
 		old := p.next()
 		p.getsNothing()
-		p.must(w.nodes["n1"].Terminate(w.within(time.Second), leader.TerminateRequest{Instance: ref}))
+		p.must(w.nodes["n1"].Terminate(w.within(time.Second), api.TerminateRequest{Instance: ref}))
 		w.endsAs(ref, history.Terminated, "")
 		start.Identity, start.Execution = identity("again"), history.ExecutionID(strings.Repeat("2", 32))
-		start.Reuse = leader.DefaultReuse()
+		start.Reuse = api.DefaultReuse()
 		w.submit(start)
 		p.finish(activity, "0")
 		p.decide(old, endAction(history.Completed, "late"))

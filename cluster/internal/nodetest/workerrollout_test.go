@@ -10,10 +10,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // turnOffering returns the next item, and checks its properties.
@@ -82,14 +82,14 @@ func TestSDKCleanupWaitsForCodeThatCleansUp(t *testing.T) {
 }
 
 func TestSDKCleanupIsCutByLetFail(t *testing.T) {
-	withScript(t, func(w *testCluster, old *puppet, ref leader.InstanceRef) {
+	withScript(t, func(w *testCluster, old *puppet, ref api.InstanceRef) {
 		old.decideIn2(old.next(), childAction(1, "child"))
 		old.decide(old.next())
 		old.cancelRun(ref)
 		old.decide(old.turnWith(toldOfCancel), stepAction(2, "ship"))
 		pass(time.Second)
 		done := make(chan error, 1)
-		go func() { done <- old.node.LetFail(w.within(time.Minute), leader.LetFailRequest{Instance: ref}) }()
+		go func() { done <- old.node.LetFail(w.within(time.Minute), api.LetFailRequest{Instance: ref}) }()
 		old.decide(old.turnWith(toldOfCancel), stepAction(2, "ship"))
 		old.must(<-done)
 		w.endsAs(ref, history.Canceled, "")

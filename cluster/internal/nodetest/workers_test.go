@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The instances of another task hub are parked under the same name, and must not hide these.
@@ -34,7 +33,7 @@ func TestWorkerGetsParkedInstancesOfItsTaskHub(t *testing.T) {
 		for range 20 {
 			it := p.next()
 			p.decide(it, endAction(history.Completed, "1"))
-			w.endsAs(leader.InstanceRef{Hub: "b", ID: history.InstanceID(it.GetOrchestratorRequest().InstanceId)}, history.Completed, "1")
+			w.endsAs(api.InstanceRef{Hub: "b", ID: history.InstanceID(it.GetOrchestratorRequest().InstanceId)}, history.Completed, "1")
 		}
 		p.getsNothing()
 	})
@@ -383,8 +382,8 @@ func TestWorkerInstanceIsCanceledWithItsChild(t *testing.T) {
 		p.decide(p.next(), childAction(10, ""))
 		p.decide(p.next())
 		p.leave()
-		p.must(w.nodes["n1"].Cancel(t.Context(), leader.CancelRequest{Instance: ref}))
+		p.must(w.nodes["n1"].Cancel(t.Context(), api.CancelRequest{Instance: ref}))
 		w.endsAs(ref, history.Canceled, "")
-		w.endsAs(leader.InstanceRef{Hub: ref.Hub, ID: "a:000a"}, history.Canceled, "")
+		w.endsAs(api.InstanceRef{Hub: ref.Hub, ID: "a:000a"}, history.Canceled, "")
 	})
 }

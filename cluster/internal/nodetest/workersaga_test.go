@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/testworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // sdkSaga charges and ships. It refunds if it cannot ship, or is canceled before.
@@ -61,7 +61,7 @@ func TestSDKSagaNeverShipsUnpaid(t *testing.T) {
 				ref := w.submit(startOf("saga", w.idLedBy("n2", "s"), 0))
 				pass(time.Second)
 				if choice == "" {
-					if err := n.Cancel(t.Context(), leader.CancelRequest{Instance: ref}); err != nil {
+					if err := n.Cancel(t.Context(), api.CancelRequest{Instance: ref}); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -69,10 +69,10 @@ func TestSDKSagaNeverShipsUnpaid(t *testing.T) {
 					w.endsAs(ref, history.Canceled, "")
 				} else {
 					w.endsAs(ref, history.Failed, "")
-					if err := n.Rewind(t.Context(), leader.RewindRequest{Instance: ref}); !errors.Is(err, leader.ErrNotRewindable) {
+					if err := n.Rewind(t.Context(), api.RewindRequest{Instance: ref}); !errors.Is(err, api.ErrNotRewindable) {
 						t.Fatalf("a rewind without a choice: %v", err)
 					}
-					if err := n.Rewind(t.Context(), leader.RewindRequest{Instance: ref, Undone: choice}); err != nil {
+					if err := n.Rewind(t.Context(), api.RewindRequest{Instance: ref, Undone: choice}); err != nil {
 						t.Fatal(err)
 					}
 					w.endsAs(ref, history.Completed, "1")

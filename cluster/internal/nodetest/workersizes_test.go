@@ -11,12 +11,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // dotNet is what a .NET worker with default settings says. It receives 4 MiB, unless itemBytes is set.
@@ -59,7 +59,7 @@ func fanIn(t *testing.T, itemBytes, size int, from string) {
 		for range actions {
 			items = append(items, p.next())
 		}
-		p.must(w.nodes["n1"].Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "hold"}))
+		p.must(w.nodes["n1"].Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "hold"}))
 		running := p.next()
 		for i := range 12 {
 			switch payload := numbered(i, size); from {
@@ -68,7 +68,7 @@ func fanIn(t *testing.T, itemBytes, size int, from string) {
 			case "children":
 				p.decide(items[i], endAction(history.Completed, string(payload)))
 			default:
-				p.must(w.nodes["n1"].Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "large", Data: payload}))
+				p.must(w.nodes["n1"].Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "large", Data: payload}))
 			}
 		}
 		p.getsNothing()
@@ -110,7 +110,7 @@ func TestParkedInstanceTakesItsEventsInSeveralSteps(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		ref := w.submit(startOf("script", w.idLedBy("n1", "a"), 0))
 		for i := range 12 {
-			if err := w.nodes["n1"].Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "large", Data: numbered(i, 16<<10)}); err != nil {
+			if err := w.nodes["n1"].Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "large", Data: numbered(i, 16<<10)}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -145,7 +145,7 @@ func TestOnlyAStepWithOneEventIsTooLarge(t *testing.T) {
 			ref := w.submit(startOf("script", "a", 0))
 			running := p.next()
 			for i, size := range c.sizes {
-				p.must(w.nodes["n1"].Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "large", Data: numbered(i, size)}))
+				p.must(w.nodes["n1"].Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "large", Data: numbered(i, size)}))
 			}
 			p.decide(running)
 			it := p.next()

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
@@ -18,11 +19,10 @@ import (
 	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // tells lets some of the bubble's time pass. Then it checks what why, the list and the overview say together.
-func (w *testCluster) tells(after time.Duration, ref leader.InstanceRef, want ...string) {
+func (w *testCluster) tells(after time.Duration, ref api.InstanceRef, want ...string) {
 	w.t.Helper()
 	time.Sleep(after) // of simulated time, in which the instance stands still
 	n, ctx := w.nodes["n1"], w.within(time.Minute)
@@ -70,7 +70,7 @@ func TestWhyOnAWorker(t *testing.T) {
 		if all, err := w.nodes["n2"].Workers(w.within(time.Minute), ref.Hub); err != nil || len(all) > 0 {
 			t.Errorf("after its grace, n2 lists %+v, %v", all, err)
 		}
-		drawn, err := w.nodes["n1"].Timeline(w.within(time.Minute), leader.TimelineRequest{Instance: ref})
+		drawn, err := w.nodes["n1"].Timeline(w.within(time.Minute), api.TimelineRequest{Instance: ref})
 		if err != nil || !strings.Contains(fmt.Sprint(drawn.Rows), "its worker was lost") {
 			t.Errorf("the timeline does not blame the worker: %+v, %v", drawn.Rows, err)
 		}
@@ -128,7 +128,7 @@ func TestWhyWithoutAWorker(t *testing.T) {
 		}
 
 		p.leave()
-		p.must(n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "go"}))
+		p.must(n.Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: "go"}))
 		w.tells(5*time.Second, ref, `for a worker that runs orchestrator "script"`, "No connected worker asks for its code", "Start a worker", "no worker runs orchestrator")
 	})
 }

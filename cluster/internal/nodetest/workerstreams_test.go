@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
@@ -29,7 +30,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // postActivities calls a route below /activities/.
@@ -57,7 +57,7 @@ func writeOf(it *dt.WorkItem, stream string, index int, items string) string {
 }
 
 // callWithTags lets a worker call an activity n times, in an instance that node "a" leads.
-func (w *testCluster) callWithTags(p *puppet, n int, tags ...string) leader.InstanceRef {
+func (w *testCluster) callWithTags(p *puppet, n int, tags ...string) api.InstanceRef {
 	req := startOf("script", w.idLedBy("a", fmt.Sprint(time.Now().UnixNano())), 0)
 	_, err := w.nodes["a"].StartInstance(w.within(time.Minute), req)
 	p.must(err)
@@ -76,7 +76,7 @@ func (w *testCluster) callWithTags(p *puppet, n int, tags ...string) leader.Inst
 }
 
 // countedText returns the stream "counted" of an instance after its end.
-func countedText(ctx context.Context, n *testNode, ref leader.InstanceRef) (string, error) {
+func countedText(ctx context.Context, n *testNode, ref api.InstanceRef) (string, error) {
 	left, _, err := readCounted(ctx, n, ref)
 	var values []string
 	for _, item := range left {
@@ -220,7 +220,7 @@ func TestAttemptLearnsThatItIsCanceled(t *testing.T) {
 			w.posts("c", "streams", writeOf(it, "counted", 1, "2"), 410, "")
 		}
 		ref := w.callWithTags(p, 1)
-		learns(p.next(), func() { p.must(w.nodes["b"].Terminate(t.Context(), leader.TerminateRequest{Instance: ref})) })
+		learns(p.next(), func() { p.must(w.nodes["b"].Terminate(t.Context(), api.TerminateRequest{Instance: ref})) })
 
 		w.callWithTags(p, 1, "timeout=5s")
 		learns(p.next(), func() { p.decide(p.next(), endAction(history.Completed, "1")) })
@@ -233,7 +233,7 @@ func TestAttemptLearnsThatItIsCanceled(t *testing.T) {
 		learns(it, func() {
 			w.posts("b", "streams", fmt.Sprintf(`{"token":%q,"stream":"counted","index":0,"items":[1]}`, <-tokens), 400, "runs in Go")
 		})
-		for _, ref := range []leader.InstanceRef{ref, req.Instance} {
+		for _, ref := range []api.InstanceRef{ref, req.Instance} {
 			if got, err := countedText(w.within(time.Minute), w.nodes["b"], ref); got != "" || err != nil {
 				t.Errorf("the stream of %s has %q (%v)", ref.ID, got, err)
 			}
@@ -374,7 +374,7 @@ func TestWritesByTokenThroughKills(t *testing.T) {
 					}
 					readers.Go(func() {
 						left, retractions, err := readCounted(ctx, steady, req.Instance)
-						in, waited := steady.Wait(ctx, leader.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
+						in, waited := steady.Wait(ctx, api.WaitRequest{Instance: req.Instance, Ended: true, Payloads: true})
 						same := func(item history.StreamItem, want string) bool { return string(item.Value) == want }
 						if !slices.EqualFunc(left, spoken(strings.Trim(string(in.Output), `"`)), same) || retractions == 0 {
 							t.Errorf("%s has the result %s, and after %d retractions %d items (%v)", req.Instance.ID, in.Output, retractions, len(left), errors.Join(err, waited))

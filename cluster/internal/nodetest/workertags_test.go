@@ -13,10 +13,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // withOneWorker runs a test on one node with a worker.
@@ -68,7 +68,7 @@ func TestRetriesOfPythonAreOneCall(t *testing.T) {
 		first := p.open(it)
 		token, err := history.ParseAttemptToken(first.Token)
 		p.must(err)
-		p.must(p.node.HeartbeatActivity(t.Context(), leader.HeartbeatRequest{Token: token, Progress: history.Payload("5")}))
+		p.must(p.node.HeartbeatActivity(t.Context(), api.HeartbeatRequest{Token: token, Progress: history.Payload("5")}))
 		p.throw(it, "OSError", "busy")
 		p.decide(p.next(), taskAction(2, "other", "0"))
 		other := p.next()
@@ -92,7 +92,7 @@ func TestRetriesOfPythonAreOneCall(t *testing.T) {
 		p.decide(it, endAction(history.Failed, ""))
 		w.endsAs(ref, history.Failed, "")
 
-		p.must(p.node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "ask")}))
+		p.must(p.node.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "ask")}))
 		for it = p.next(); it.GetActivityRequest() == nil; it = p.next() {
 			p.decide(it) // the history ends with a try that is open again
 		}
@@ -125,10 +125,10 @@ func TestRewindOnAWorkerRepeatsAtMostOnceOnlyIfAllowed(t *testing.T) {
 			}
 			p.decide(p.next(), endAction(history.Failed, ""))
 			w.endsAs(ref, history.Failed, "")
-			if err := p.node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}); !errors.Is(err, leader.ErrNotRewindable) {
+			if err := p.node.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref}); !errors.Is(err, api.ErrNotRewindable) {
 				t.Fatalf("after %d retries: got %v, want a refusal", retries, err)
 			}
-			p.must(p.node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Undone: history.Undone("").AllowRepeats()}))
+			p.must(p.node.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Undone: history.Undone("").AllowRepeats()}))
 		})
 	}
 }
@@ -136,10 +136,10 @@ func TestRewindOnAWorkerRepeatsAtMostOnceOnlyIfAllowed(t *testing.T) {
 // A rewind gives new attempts to the call that has failed the instance, and to no other.
 func TestRewindOfPythonsFinalFailures(t *testing.T) {
 	withOneWorker(t, func(t *testing.T, w *testCluster, p *puppet) {
-		failAndRewind := func(ref leader.InstanceRef) {
+		failAndRewind := func(ref api.InstanceRef) {
 			p.decide(p.next(), endAction(history.Failed, ""))
 			w.endsAs(ref, history.Failed, "")
-			p.must(p.node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
+			p.must(p.node.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref}))
 		}
 		ref := w.submit(startOf("script", "wrong-tag", 0))
 		p.decide(p.next(), taggedAction(1, "timeout=soon"))
@@ -172,7 +172,7 @@ func TestRewindOfPythonsFinalFailures(t *testing.T) {
 
 func TestWhyOfOptionsFromTags(t *testing.T) {
 	withOneWorker(t, func(t *testing.T, w *testCluster, p *puppet) {
-		calls := func(id string, tags ...string) leader.InstanceRef {
+		calls := func(id string, tags ...string) api.InstanceRef {
 			ref := w.submit(startOf("script", id, 0))
 			p.decide(p.next(), taggedAction(1, tags...))
 			return ref

@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/testworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // timedNaps starts so many runs of one activity with a timeout.
-func timedNaps(w *testCluster, runs int, takes, timeout time.Duration) (all []leader.InstanceRef) {
+func timedNaps(w *testCluster, runs int, takes, timeout time.Duration) (all []api.InstanceRef) {
 	in := taggedNaps{naps{1, takes}, map[string]string{"reprise.timeout": timeout.String()}}
 	for i := range runs {
 		all = append(all, w.submit(startOf("naps", fmt.Sprint("timed-", i), in)))

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // decideWith answers like code that can clean up, with these fields in the wrapper.
@@ -27,19 +27,19 @@ func (p *puppet) decideWith(it *dt.WorkItem, fields string, actions ...*dt.Orche
 
 func TestSDKUnreadEventsAreListedAtEachEnd(t *testing.T) {
 	for name, c := range map[string]struct {
-		end    func(*puppet, leader.InstanceRef)
+		end    func(*puppet, api.InstanceRef)
 		status history.Status
 		want   string
 	}{
-		"by the code": {func(p *puppet, ref leader.InstanceRef) {
-			p.must(p.node.Raise(p.t.Context(), leader.RaiseRequest{Instance: ref, Name: "c"}))
+		"by the code": {func(p *puppet, ref api.InstanceRef) {
+			p.must(p.node.Raise(p.t.Context(), api.RaiseRequest{Instance: ref, Name: "c"}))
 			p.decideWith(p.next(), `"unread":[2,-1,2,0,99]`, endAction(history.Completed, ""))
 		}, history.Completed, "a c"},
-		"by a termination": {func(p *puppet, ref leader.InstanceRef) {
-			p.must(p.node.Terminate(p.t.Context(), leader.TerminateRequest{Instance: ref}))
+		"by a termination": {func(p *puppet, ref api.InstanceRef) {
+			p.must(p.node.Terminate(p.t.Context(), api.TerminateRequest{Instance: ref}))
 		}, history.Terminated, "a"},
-		"by data that no worker can read": {func(p *puppet, ref leader.InstanceRef) {
-			p.must(p.node.Raise(p.t.Context(), leader.RaiseRequest{Instance: ref, Name: "c", Data: []byte{0xff}}))
+		"by data that no worker can read": {func(p *puppet, ref api.InstanceRef) {
+			p.must(p.node.Raise(p.t.Context(), api.RaiseRequest{Instance: ref, Name: "c", Data: []byte{0xff}}))
 		}, history.Failed, "a c"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -48,7 +48,7 @@ func TestSDKUnreadEventsAreListedAtEachEnd(t *testing.T) {
 				ref := w.submit(startOf("script", w.idLedBy("n2", "s"), 0))
 				p.decideIn2(p.next())
 				for _, event := range []string{"a", "reprise.cancel", "b"} {
-					p.must(p.node.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: event}))
+					p.must(p.node.Raise(w.within(time.Minute), api.RaiseRequest{Instance: ref, Name: event}))
 					p.decideWith(p.next(), `"unread":[0]`)
 				}
 				pass(time.Second)
@@ -68,7 +68,7 @@ func TestSDKUnreadEventsAreListedAtEachEnd(t *testing.T) {
 }
 
 func TestSDKCancelsATimer(t *testing.T) {
-	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+	withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 		in := func(d time.Duration) *timestamppb.Timestamp { return timestamppb.New(time.Now().Add(d)) }
 		p.decideIn2(p.next(), timerAction(0, in(time.Second)), timerAction(1, in(time.Minute)))
 		p.decideWith(p.next(), `"cancel":[0,1,1]`, timerAction(2, in(time.Hour)))
@@ -95,7 +95,7 @@ func TestSDKOutcomeOfACanceledChild(t *testing.T) {
 		"that is not undone": {tags: map[string]string{"reprise.step": "a"}, line: "canceled", toCheck: `sub-orchestration "child" may not have been undone`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+			withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 				p.decideIn2(p.next(), childActionOf(1, &dt.CreateSubOrchestrationAction{Name: "child", InstanceId: "child", Tags: c.tags}))
 				p.decideIn2(p.next(), c.steps...)
 				p.cancelRun(ref)
@@ -116,7 +116,7 @@ func TestSDKOutcomeOfACanceledChild(t *testing.T) {
 func TestSDKCompletesDespiteACancellation(t *testing.T) {
 	for _, when := range []string{"in the only turn", "in the last turn", "before the last turn"} {
 		t.Run(when, func(t *testing.T) {
-			withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+			withScript(t, func(w *testCluster, p *puppet, ref api.InstanceRef) {
 				it := p.next()
 				if when == "in the last turn" {
 					p.decideIn2(it, timerAction(0, timestamppb.Now()))

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // workCounts adds up the work that all nodes report, by "kind name state", without zeros. waited is the longest wait.
@@ -100,7 +100,7 @@ func TestWorkThatWaitsIsCountedOnce(t *testing.T) {
 					w.launch(n, startOf("unknown", fmt.Sprint("u", i), 0))
 				}
 				w.launch(n, startOf("forgotten", "f", 0))
-				w.signal(n, "@nobody@1", "add", 1, leader.RequestIdentity{})
+				w.signal(n, "@nobody@1", "add", 1, api.RequestIdentity{})
 				for _, activity := range spreadActivities {
 					w.launch(n, startOf("spread", activity, spreadInput{activity, 10}))
 				}
@@ -129,7 +129,7 @@ func TestWorkThatWaitsIsCountedOnce(t *testing.T) {
 
 				n = w.nodes["n2"]
 				suspend := func(id string) {
-					if err := n.Suspend(w.within(time.Minute), leader.SuspendRequest{Instance: refOf(id)}); err != nil {
+					if err := n.Suspend(w.within(time.Minute), api.SuspendRequest{Instance: refOf(id)}); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -138,7 +138,7 @@ func TestWorkThatWaitsIsCountedOnce(t *testing.T) {
 					suspend(fmt.Sprint("u", i))
 				}
 				for _, id := range []string{"u0", "u199", "absent", "lengthy"} {
-					if err := n.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: refOf(id)}); err != nil {
+					if err := n.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: refOf(id)}); err != nil {
 						t.Fatal(err)
 					}
 				}

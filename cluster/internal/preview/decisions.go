@@ -4,19 +4,19 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/rewindways"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // claims reports whether an instance still claims its steps after a rewind, so that another rewind gives it
 // decisions. Its status alone tells that only while it holds work back.
-func claims(f leader.Forecast) bool {
+func claims(f api.Forecast) bool {
 	return !f.Instance.Status.Ended() && (f.Rewind.Plan != nil || awaitedOf(f.Instance, history.WaitsForDecision) > 0)
 }
 
 // ofDecisions returns the preview of a rewind for an instance that [claims].
-func ofDecisions(f leader.Forecast, g *history.Guard) history.Preview {
+func ofDecisions(f api.Forecast, g *history.Guard) history.Preview {
 	if f.Obstacle != "" {
 		if p := f.Rewind.Plan; p != nil && len(p.Objections) == 0 {
 			if p.Objections = []history.Objection{history.ObjectionTooLarge}; g.With().From != "" {

@@ -3,18 +3,18 @@ package preview
 import (
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func mayLetFail(in leader.Instance) bool {
+func mayLetFail(in api.Instance) bool {
 	return slices.ContainsFunc(in.Causes, func(c history.Cause) bool {
 		c.OnWorker = in.OnWorker // a leader does not set it in causes
 		return c.MayLetFail()
 	})
 }
 
-func (s *consequences) ofLetFail(in leader.Instance) {
+func (s *consequences) ofLetFail(in api.Instance) {
 	if in.OnWorker {
 		s.add("A worker runs it again. If its code still does not fit the history, it fails.")
 	} else {

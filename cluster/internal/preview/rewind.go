@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/internal/stepnames"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // maxEvents bounds the histories that the preview of a rewind reads.
@@ -25,16 +25,16 @@ const refusedPatience = 500 * time.Millisecond
 
 // Source reads what the plan of a rewind needs.
 type Source struct {
-	Forecast func(context.Context, leader.ForecastRequest) (leader.Forecast, error)
+	Forecast func(context.Context, api.ForecastRequest) (api.Forecast, error)
 	// Notes returns those that a history lacks. known is false if nobody can tell.
-	Notes func(context.Context, leader.InstanceRef) (notes history.Notes, known bool, err error)
+	Notes func(context.Context, api.InstanceRef) (notes history.Notes, known bool, err error)
 	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
 	// clause follows the name of that parent in the refusal. Without steps, it says that a parent's history is gone.
-	UndoneAbove func(context.Context, leader.Instance) (steps []history.UndoneStep, clause string, err error)
+	UndoneAbove func(context.Context, api.Instance) (steps []history.UndoneStep, clause string, err error)
 	// WentOnAbove returns the nearest orchestration above a failed child that may have replaced it, or still may; or "".
-	WentOnAbove func(context.Context, leader.Instance) (above history.InstanceID, clause string, err error)
+	WentOnAbove func(context.Context, api.Instance) (above history.InstanceID, clause string, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
-	Displacement func(context.Context, leader.Instance, history.QueueAge) (string, error)
+	Displacement func(context.Context, api.Instance, history.QueueAge) (string, error)
 	// Schedules is asked only about a run of a schedule.
 	Schedules scheduled.Runs
 }
@@ -49,7 +49,7 @@ const (
 // RewindPlan says what a rewind does to an instance and to those below it.
 type RewindPlan struct {
 	history.Preview
-	Found *leader.RewindFindings
+	Found *api.RewindFindings
 	// Reopening is what its schedule says. It is zero if the rewind is refused for more than an overlap.
 	Reopening scheduled.Reopening
 	// Reached are the instances below it that are rewound, too. KeptFailed are the children whose failures their parents keep.
@@ -58,12 +58,12 @@ type RewindPlan struct {
 
 // Rewind returns the plan of a rewind. It reads each child that the rewind reaches; after the first objection,
 // only those that answer soon. A leader of the previous release needs a guard that is not nil.
-func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
+func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
 	if claims(root) {
 		return RewindPlan{Preview: withShortRefusal(ofDecisions(root, guard))}, nil
 	}
 	t := rewoundTree{from: from, choice: choice, guard: guard}
-	req := leader.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice, Guard: guard}
+	req := api.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice, Guard: guard}
 	if err := t.addRoot(ctx, req, root); err != nil {
 		return RewindPlan{}, err
 	}
@@ -168,9 +168,9 @@ func (t *rewoundTree) noteUnnamed() {
 	}
 }
 
-var notRewindable = leader.ErrNotRewindable.Error() + ": "
+var notRewindable = api.ErrNotRewindable.Error() + ": "
 
-func (t *rewoundTree) addRoot(ctx context.Context, req leader.ForecastRequest, f leader.Forecast) (err error) {
+func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f api.Forecast) (err error) {
 	if t.out.Found, err = t.complete(ctx, req, &f); err != nil {
 		return err
 	}
@@ -225,7 +225,7 @@ func (t *rewoundTree) checkKeptResults() {
 	}
 }
 
-func (t *rewoundTree) askSchedule(ctx context.Context, in leader.Instance) error {
+func (t *rewoundTree) askSchedule(ctx context.Context, in api.Instance) error {
 	r, err := t.from.Schedules.Check(ctx, in, in.Ref.ID, !t.choice.AllowsRepeats())
 	t.out.Reopening, t.out.Found.Scheduled = r, r.Scheduled != nil
 	if r.Objection == history.ObjectionLaterRun {
@@ -236,7 +236,7 @@ func (t *rewoundTree) askSchedule(ctx context.Context, in leader.Instance) error
 
 // guardAlone refuses the rewind of a child that may have been replaced. Its own guard cannot see that.
 // The plan then has the child as a step of the orchestration above; see rewindways.Above.
-func (t *rewoundTree) guardAlone(ctx context.Context, in leader.Instance) error {
+func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) error {
 	if in.Parent == nil || in.Status != history.Failed {
 		return nil
 	}
@@ -257,7 +257,7 @@ func (t *rewoundTree) guardAlone(ctx context.Context, in leader.Instance) error 
 	return nil
 }
 
-func (t *rewoundTree) displacement(ctx context.Context, f leader.Forecast) (string, error) {
+func (t *rewoundTree) displacement(ctx context.Context, f api.Forecast) (string, error) {
 	if f.Rewind.QueueAge == 0 {
 		return "", nil
 	}
@@ -265,8 +265,8 @@ func (t *rewoundTree) displacement(ctx context.Context, f leader.Forecast) (stri
 }
 
 // complete reads a forecast again if its history lacks notes, and adds its undone steps.
-func (t *rewoundTree) complete(ctx context.Context, req leader.ForecastRequest, f *leader.Forecast) (*leader.RewindFindings, error) {
-	req.Found = &leader.RewindFindings{Execution: f.Instance.Execution}
+func (t *rewoundTree) complete(ctx context.Context, req api.ForecastRequest, f *api.Forecast) (*api.RewindFindings, error) {
+	req.Found = &api.RewindFindings{Execution: f.Instance.Execution}
 	if f.Rewind.LacksNotes {
 		notes, known, err := t.from.Notes(ctx, req.Instance)
 		if req.Found.Notes = notes; len(notes) > 0 {
@@ -290,7 +290,7 @@ func (t *rewoundTree) complete(ctx context.Context, req leader.ForecastRequest, 
 
 func (t *rewoundTree) hasUnread() bool { return t.read < len(t.sum.Children) && t.events < maxEvents }
 
-func (t *rewoundTree) addNext(ctx context.Context, req leader.ForecastRequest) error {
+func (t *rewoundTree) addNext(ctx context.Context, req api.ForecastRequest) error {
 	child := t.sum.Children[t.read]
 	req.Instance.ID, req.Child, req.Guard = child.ID, &child, t.guard.ForChildren()
 	if err := t.addChild(ctx, req); err != nil {
@@ -300,17 +300,17 @@ func (t *rewoundTree) addNext(ctx context.Context, req leader.ForecastRequest) e
 	return nil
 }
 
-func (t *rewoundTree) addChild(ctx context.Context, req leader.ForecastRequest) error {
+func (t *rewoundTree) addChild(ctx context.Context, req api.ForecastRequest) error {
 	id := req.Child.ID
 	switch f, err := t.from.Forecast(ctx, req); {
-	case errors.Is(err, leader.ErrNotFound) && req.Child.MustExist && !t.choice.AllowsRepeats():
+	case errors.Is(err, api.ErrNotFound) && req.Child.MustExist && !t.choice.AllowsRepeats():
 		t.plan.correct(id, history.FateDecide, history.ReasonChildGone)
 		t.refuse(fmt.Sprintf("its sub-orchestration %q does not exist, so it would start from the beginning, and repeat "+
 			"whatever it has done; add --allow-repeats if that does no harm", id), history.ObjectionChildGone)
-	case errors.Is(err, leader.ErrNotFound):
+	case errors.Is(err, api.ErrNotFound):
 		t.purged++
 		t.plan.correct(id, history.FateRun, history.ReasonNewKey)
-	case errors.Is(err, leader.ErrExists):
+	case errors.Is(err, api.ErrExists):
 		t.plan.correct(id, history.FateKeep, history.ReasonReplaced)
 		t.addRefused(id, "another instance has its ID")
 	case err != nil:
@@ -319,10 +319,10 @@ func (t *rewoundTree) addChild(ctx context.Context, req leader.ForecastRequest) 
 		t.plan.correct(id, history.FateDecide, history.ReasonTakenID)
 		t.refuse(fmt.Sprintf("its sub-orchestration %q was not started because another run has that ID, and it would get the outcome of that run, "+
 			"whose input may differ; add --allow-repeats if that run does the same work, or else purge that run first", id), history.ObjectionTakenID)
-		if leader.RewoundWithParent(f.Instance.Status) { // the same flag would overrule the objections of that run
+		if api.RewoundWithParent(f.Instance.Status) { // the same flag would overrule the objections of that run
 			return t.addFailedChild(ctx, req, f)
 		}
-	case leader.RewoundWithParent(f.Instance.Status):
+	case api.RewoundWithParent(f.Instance.Status):
 		return t.addFailedChild(ctx, req, f)
 	case req.Child.WasKeptOutBy(f.Instance.Parent):
 		t.plan.correct(id, history.FateKeep, history.ReasonAdopted)
@@ -338,7 +338,7 @@ func (t *rewoundTree) addChild(ctx context.Context, req leader.ForecastRequest) 
 
 // addFailedChild refuses the whole tree if the child needs a choice. If no choice would help, it only fails again.
 // The message of its parent does not bring it the notes that it lacks, so its forecast stays as it is.
-func (t *rewoundTree) addFailedChild(ctx context.Context, req leader.ForecastRequest, f leader.Forecast) error {
+func (t *rewoundTree) addFailedChild(ctx context.Context, req api.ForecastRequest, f api.Forecast) error {
 	id, whole := req.Child.ID, f
 	displaced, err := t.displacement(ctx, f)
 	if err == nil {
@@ -382,7 +382,7 @@ func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
 	}
 }
 
-func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
+func (t *rewoundTree) addRewound(f api.Forecast, conditional bool) {
 	one, sum := f.Rewind, &t.sum
 	t.events += f.Instance.HistoryEvents
 	if f.Instance.HasDroppedEvents {

@@ -9,18 +9,18 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
 	for events, wantReads := range map[int64]int{1: history.MaxWantedChildren, maxEvents / 200: 199} {
-		f := leader.Forecast{
-			Instance: leader.Instance{Status: history.Failed, HistoryEvents: events},
+		f := api.Forecast{
+			Instance: api.Instance{Status: history.Failed, HistoryEvents: events},
 			Rewind:   history.RewindForecast{Activities: 1, Reruns: make([]history.Rerun, 1), Children: make([]history.WantedChild, 2)},
 		}
 		reads := 0
-		p, err := Rewind(t.Context(), f, "", nil, Source{Forecast: func(context.Context, leader.ForecastRequest) (leader.Forecast, error) {
+		p, err := Rewind(t.Context(), f, "", nil, Source{Forecast: func(context.Context, api.ForecastRequest) (api.Forecast, error) {
 			reads++
 			return f, nil
 		}})
@@ -30,8 +30,8 @@ func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
 	}
 }
 
-func failed(id history.InstanceID, p history.Plan, children ...history.InstanceID) leader.Forecast {
-	f := leader.Forecast{Instance: leader.Instance{Ref: leader.InstanceRef{ID: id}, Status: history.Failed}, Rewind: history.RewindForecast{Plan: &p}}
+func failed(id history.InstanceID, p history.Plan, children ...history.InstanceID) api.Forecast {
+	f := api.Forecast{Instance: api.Instance{Ref: api.InstanceRef{ID: id}, Status: history.Failed}, Rewind: history.RewindForecast{Plan: &p}}
 	for _, child := range children {
 		f.Rewind.Children = append(f.Rewind.Children, history.WantedChild{Parent: id, ID: child, MustExist: true})
 		p.Steps = append(p.Steps, history.PlannedStep{Kind: history.StepChild, Target: child, Fate: history.FateRun, Reason: history.ReasonRewound})
@@ -43,28 +43,28 @@ func failed(id history.InstanceID, p history.Plan, children ...history.InstanceI
 }
 
 func TestWhatAChildMeansForThePlan(t *testing.T) {
-	with := func(codes ...history.Objection) leader.Forecast {
+	with := func(codes ...history.Objection) api.Forecast {
 		return failed("child", history.Plan{Objections: codes})
 	}
 	displaced := with(history.ObjectionAtMostOnce)
 	displaced.Rewind.QueueAge = 1
 	for name, c := range map[string]struct {
-		child leader.Forecast
+		child api.Forecast
 		err   error
 		want  string // the reason of its step, the objections, and who is reached
 	}{
 		"failed":       {with(), nil, "rewound [] [child]"},
-		"completed":    {leader.Forecast{Instance: leader.Instance{Status: history.Completed}}, nil, "result-kept [] []"},
-		"running":      {leader.Forecast{}, nil, "awaited [] []"},
-		"purged":       {leader.Forecast{}, leader.ErrNotFound, "child-gone [child-gone] []"},
-		"replaced":     {leader.Forecast{}, leader.ErrExists, "replaced [] []"},
+		"completed":    {api.Forecast{Instance: api.Instance{Status: history.Completed}}, nil, "result-kept [] []"},
+		"running":      {api.Forecast{}, nil, "awaited [] []"},
+		"purged":       {api.Forecast{}, api.ErrNotFound, "child-gone [child-gone] []"},
+		"replaced":     {api.Forecast{}, api.ErrExists, "replaced [] []"},
 		"locked":       {with(history.ObjectionLock), nil, "stays-failed [] []"},
 		"displaced":    {displaced, nil, "stays-failed [] []"},
 		"at most once": {with(history.ObjectionAtMostOnce), nil, "rewound [at-most-once] []"},
 	} {
 		p, err := Rewind(t.Context(), failed("root", history.Plan{}, "child"), "", nil, Source{
-			Forecast:     func(context.Context, leader.ForecastRequest) (leader.Forecast, error) { return c.child, c.err },
-			Displacement: func(context.Context, leader.Instance, history.QueueAge) (string, error) { return "too late", nil },
+			Forecast:     func(context.Context, api.ForecastRequest) (api.Forecast, error) { return c.child, c.err },
+			Displacement: func(context.Context, api.Instance, history.QueueAge) (string, error) { return "too late", nil },
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -85,7 +85,7 @@ func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
 	}})
 	for given, want := range map[*history.Guard]*history.Guard{nil: {}, {From: "3", Decisions: both}: {Decisions: both}} {
 		p, err := Rewind(t.Context(), root, "", given, Source{
-			Forecast: func(_ context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
+			Forecast: func(_ context.Context, req api.ForecastRequest) (api.Forecast, error) {
 				if !reflect.DeepEqual(req.Guard, want) {
 					t.Errorf("the child gets %+v, want %+v", req.Guard, want)
 				}
@@ -105,9 +105,9 @@ func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
 func TestRefusalOutlastsAChildThatDoesNotAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root := failed("root", history.Plan{Objections: []history.Objection{history.ObjectionLock}}, "child")
-		p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(ctx context.Context, _ leader.ForecastRequest) (leader.Forecast, error) {
+		p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(ctx context.Context, _ api.ForecastRequest) (api.Forecast, error) {
 			<-ctx.Done()
-			return leader.Forecast{}, ctx.Err()
+			return api.Forecast{}, ctx.Err()
 		}})
 		if err != nil || p.Refusal == "" || !p.Incomplete {
 			t.Errorf("%+v, %v", p, err)
@@ -116,13 +116,13 @@ func TestRefusalOutlastsAChildThatDoesNotAnswer(t *testing.T) {
 }
 
 func TestRefusalNamesAllThatRepeatsWouldOverrule(t *testing.T) {
-	objecting := func(id history.InstanceID, code history.Objection, children ...history.InstanceID) leader.Forecast {
+	objecting := func(id history.InstanceID, code history.Objection, children ...history.InstanceID) api.Forecast {
 		f := failed(id, history.Plan{Objections: []history.Objection{code}}, children...)
 		f.Obstacle = notRewindable + string(code) + " in " + string(id)
 		return f
 	}
 	root := objecting("root", history.ObjectionStreams, "a", "b", "c", "d", "e", "f", "g")
-	p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(_ context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
+	p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(_ context.Context, req api.ForecastRequest) (api.Forecast, error) {
 		if req.Instance.ID == "g" {
 			return objecting("g", history.ObjectionUnanswered), nil
 		}

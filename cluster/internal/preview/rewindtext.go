@@ -4,14 +4,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/stepnames"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // consequences describes a rewind that is not refused.
-func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
+func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 	sum, undone := t.sum, t.out.Undone
 	redoes := len(undone) > 0 && t.choice.Choice() == history.RedoUndone
 	if redoes {

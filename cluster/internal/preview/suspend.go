@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func (s *consequences) ofSuspend(in leader.Instance, recursive bool) {
+func (s *consequences) ofSuspend(in api.Instance, recursive bool) {
 	above := holderAbove(in)
 	switch {
 	case suspendedItself(in):
@@ -35,7 +35,7 @@ func (s *consequences) ofSuspend(in leader.Instance, recursive bool) {
 	}
 }
 
-func (s *consequences) ofResume(in leader.Instance) {
+func (s *consequences) ofResume(in api.Instance) {
 	if above := holderAbove(in); above != "" {
 		s.add("Its own suspension ends, but it stays suspended with its ancestor %q.", above)
 		return
@@ -52,7 +52,7 @@ func (s *consequences) ofResume(in leader.Instance) {
 }
 
 // addsSuspension reports whether a change gives a suspended instance a suspension of its own, or extends that to its children.
-func addsSuspension(c history.Change, in leader.Instance) bool {
+func addsSuspension(c history.Change, in api.Instance) bool {
 	if c.Action != history.Suspend {
 		return false
 	}
@@ -62,12 +62,12 @@ func addsSuspension(c history.Change, in leader.Instance) bool {
 	return holderAbove(in) != ""
 }
 
-func suspendedItself(in leader.Instance) bool {
+func suspendedItself(in api.Instance) bool {
 	return slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForResume && c.Subject == "" })
 }
 
 // holderAbove returns the ancestor with which an instance is suspended; empty: there is none.
-func holderAbove(in leader.Instance) string {
+func holderAbove(in api.Instance) string {
 	for _, c := range in.Causes {
 		if c.Kind == history.WaitsForResume && c.Subject != "" {
 			return c.Subject

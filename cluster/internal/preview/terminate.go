@@ -1,13 +1,13 @@
 package preview
 
 import (
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TerminateTree returns the preview of a recursive termination. others counts the running sub-orchestrations
 // for which the instance does not wait. incomplete says that there may be more.
-func TerminateTree(c history.Change, f leader.Forecast, others int, incomplete bool) history.Preview {
+func TerminateTree(c history.Change, f api.Forecast, others int, incomplete bool) history.Preview {
 	var s consequences
 	switch refusal := Refusal(c, f); {
 	case refusal == "":

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/internal/stepnames"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Of returns the preview of a change for which the forecast has all facts. [Purge], [Restart] and [Rewind] need more.
-func Of(c history.Change, f leader.Forecast) history.Preview {
+func Of(c history.Change, f api.Forecast) history.Preview {
 	var s consequences
 	switch c.Action {
 	case history.Cancel:
@@ -36,12 +36,12 @@ func Of(c history.Change, f leader.Forecast) history.Preview {
 
 // Fits is [history.Change.Fits], but also true for a rewind that gives decisions to a running instance, and for a
 // suspension that adds to those that the instance has.
-func Fits(c history.Change, f leader.Forecast) bool {
+func Fits(c history.Change, f api.Forecast) bool {
 	return c.Fits(f.Instance.Status) || c.Action == history.Rewind && claims(f) || addsSuspension(c, f.Instance)
 }
 
 // Refusal says why the instance does not allow a change, or why it would change nothing. Empty: it is possible.
-func Refusal(c history.Change, f leader.Forecast) string {
+func Refusal(c history.Change, f api.Forecast) string {
 	switch {
 	case !Fits(c, f):
 		return statusRefusal(c.Action, f.Instance.Status)
@@ -97,7 +97,7 @@ func (s *consequences) count(n int, one, many string) {
 }
 
 // awaitedOf counts the things of one kind for which an instance waits.
-func awaitedOf(in leader.Instance, kind history.WaitKind) (n int) {
+func awaitedOf(in api.Instance, kind history.WaitKind) (n int) {
 	for _, c := range in.Causes {
 		if c.Kind == kind {
 			n += int(max(c.More, 1))
@@ -106,7 +106,7 @@ func awaitedOf(in leader.Instance, kind history.WaitKind) (n int) {
 	return n
 }
 
-func (s *consequences) ofCancel(f leader.Forecast) {
+func (s *consequences) ofCancel(f api.Forecast) {
 	in := f.Instance
 	if !f.Begun {
 		s.add("It has not begun, so it ends at once as Canceled.")
@@ -121,7 +121,7 @@ func (s *consequences) ofCancel(f leader.Forecast) {
 	s.ifChild(in, "Its parent %q is told how it has ended.")
 }
 
-func (s *consequences) ofTerminate(in leader.Instance, recursive bool) {
+func (s *consequences) ofTerminate(in api.Instance, recursive bool) {
 	s.add("It ends at once as Terminated. Its code cannot clean up or undo anything.")
 	s.count(awaitedOf(in, history.WaitsForActivity),
 		"1 pending activity is given up. An attempt that runs may still have its effect.",
@@ -145,7 +145,7 @@ func (s *consequences) ofTerminate(in leader.Instance, recursive bool) {
 	s.ifChild(in, "Its parent %q is told that it was terminated.")
 }
 
-func (s *consequences) ofRaise(f leader.Forecast, c history.Change) {
+func (s *consequences) ofRaise(f api.Forecast, c history.Change) {
 	switch {
 	case c.Event == "":
 		s.add("The event is kept until the code waits for its name.")
@@ -176,7 +176,7 @@ type RestartFacts struct {
 }
 
 // Restart returns the preview of a restart.
-func Restart(in leader.Instance, f RestartFacts) history.Preview {
+func Restart(in api.Instance, f RestartFacts) history.Preview {
 	var s consequences
 	s.add("%q starts from the beginning, with the same input. If it has continued as new, that applies only to its last execution.", in.Name)
 	s.add("All activities run again, also those that succeeded. They get new idempotency keys. AtMostOnce does not prevent that.")
@@ -205,7 +205,7 @@ func Restart(in leader.Instance, f RestartFacts) history.Preview {
 	return history.Preview{Consequences: s, Incomplete: f.Incomplete}
 }
 
-func (s *consequences) ofRetry(f leader.Forecast) {
+func (s *consequences) ofRetry(f api.Forecast) {
 	a, when := f.Activity, "now"
 	if a.AwaitsResult() {
 		s.add("The result that %q has got is checked again. The activity does not run.", a.Target)
@@ -234,12 +234,12 @@ func (s *consequences) ofRetry(f leader.Forecast) {
 	}
 }
 
-func (s *consequences) childrenRunOn(in leader.Instance) {
+func (s *consequences) childrenRunOn(in api.Instance) {
 	s.count(awaitedOf(in, history.WaitsForChild), "1 sub-orchestration runs on.", "%d sub-orchestrations run on.")
 }
 
 // ifHeld says that the code cannot take a message now, if that is so.
-func (s *consequences) ifHeld(in leader.Instance, message string) {
+func (s *consequences) ifHeld(in api.Instance, message string) {
 	switch {
 	case in.Status == history.Suspended:
 		s.add("It is suspended, so %s waits until it is resumed.", message)
@@ -249,7 +249,7 @@ func (s *consequences) ifHeld(in leader.Instance, message string) {
 }
 
 // ifChild adds a sentence about the parent, if there is one. format has a %q.
-func (s *consequences) ifChild(in leader.Instance, format string) {
+func (s *consequences) ifChild(in api.Instance, format string) {
 	if in.Parent != nil {
 		s.add(format, in.Parent.Instance)
 	}

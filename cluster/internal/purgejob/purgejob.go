@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Cluster starts and describes jobs, as [cluster.Repairs] does.
@@ -25,11 +24,11 @@ type Request struct {
 	Filter    history.Filter
 	Recursive bool
 	// Identity gives the job its ID, so a repeated request waits for the same job.
-	Identity  leader.RequestIdentity
+	Identity  api.RequestIdentity
 	Execution history.ExecutionID
 	// Wait returns when the job has ended, or when the caller has waited for long enough. An error ends the
 	// request, but not the job.
-	Wait func(job leader.InstanceRef, matched int64) error
+	Wait func(job api.InstanceRef, matched int64) error
 }
 
 // Result says how far a purge has come.
@@ -53,7 +52,7 @@ func Run(ctx context.Context, c Cluster, r Request) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("purge instances: %w", err)
 	}
-	if err := r.Wait(leader.InstanceRef{Hub: jobs.Hub, ID: id}, matched); err != nil {
+	if err := r.Wait(api.InstanceRef{Hub: jobs.Hub, ID: id}, matched); err != nil {
 		return Result{}, fmt.Errorf("wait for job %s, which purges the instances: %w", id, err)
 	}
 	job, err := c.Job(ctx, r.Hub, id)

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const methodOperations = peer.Method("entity/operations")
@@ -49,7 +49,7 @@ func (e *Executor) serve(ctx context.Context, method string, body []byte) ([]byt
 		return e.host.Serve(ctx, method, body)
 	}
 	if method == steps.MethodEpisode && e.Stalls.CatchingUp() { // it may be long given up, and would run its local activities
-		return nil, fmt.Errorf("%w: node %s has stood still, and is catching up", leader.ErrOverloaded, e.self)
+		return nil, fmt.Errorf("%w: node %s has stood still, and is catching up", api.ErrOverloaded, e.self)
 	}
 	give, err := e.take(body)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -18,7 +19,7 @@ type carrier struct {
 	events int
 }
 
-func (c carrier) Episode(context.Context, leader.EpisodeRequest) (history.Episode, error) {
+func (c carrier) Episode(context.Context, contract.EpisodeRequest) (history.Episode, error) {
 	episode := history.Episode{Decided: []history.Event{{Body: &history.ExecutionCompleted{Status: history.ContinuedAsNew}}}}
 	for range c.events {
 		episode.Carried = append(episode.Carried, &history.EventRaised{Name: "go", Input: make(history.Payload, history.MaxPayloadBytes)})
@@ -33,14 +34,14 @@ func TestDecisionsTooLongToSend(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			worker := w.join("b", "v1", bindJoins(), 0)
 			worker.serve = steps.Seal(steps.NewHost(carrier{worker.Orchestrators, carried}, nil).Serve)
-			got, err := w.Episode(t.Context(), leader.EpisodeRequest{
+			got, err := w.Episode(t.Context(), contract.EpisodeRequest{
 				Name: "joins", Arrived: []history.Event{{ID: history.NoID, Body: history.OrchestratorStarted{}}},
 				History: func(context.Context) ([]history.Event, error) { return nil, nil },
 			})
 			switch {
 			case fits && (err != nil || len(got.Carried) != carried):
 				t.Errorf("%d payloads: %v", carried, err)
-			case !fits && (!errors.Is(err, leader.ErrUnbound) || !errors.Is(err, peer.ErrTooLong) || !strings.Contains(err.Error(), `worker "b" binds`)):
+			case !fits && (!errors.Is(err, contract.ErrUnbound) || !errors.Is(err, peer.ErrTooLong) || !strings.Contains(err.Error(), `worker "b" binds`)):
 				t.Errorf("%d payloads: %v", carried, err)
 			}
 		})

@@ -7,9 +7,9 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/nearby"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // hosts is what the leaders on this node know about the other processes that run their code. It is only a hint. It
@@ -22,7 +22,7 @@ type hosts struct {
 	mu        sync.Mutex // guards the fields below, and each host
 	byID      map[hostID]*host
 	byWork    map[history.Work][]*host // a cache for [hosts.workersFor]
-	positions map[leader.ExecutionKey]position
+	positions map[contract.ExecutionKey]position
 	tended    map[*host]struct{} // have visits or something to forget, or are silent
 }
 
@@ -53,7 +53,7 @@ const maxCachedWork = 4096
 func newHosts(c *cluster) *hosts {
 	return &hosts{
 		cluster: c, wake: make(chan struct{}, 1), byID: make(map[hostID]*host), byWork: make(map[history.Work][]*host),
-		positions: make(map[leader.ExecutionKey]position), tended: make(map[*host]struct{}),
+		positions: make(map[contract.ExecutionKey]position), tended: make(map[*host]struct{}),
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
@@ -128,7 +129,7 @@ func (w *world) call(ctx context.Context, to *history.Worker, method string, bod
 // instance is led by the test.
 type instance struct {
 	*world
-	key   leader.ExecutionKey
+	key   contract.ExecutionKey
 	rows  [][]history.Event
 	reads int // of the history
 
@@ -136,7 +137,7 @@ type instance struct {
 }
 
 func (w *world) start(id string) *instance {
-	in := &instance{world: w, key: leader.ExecutionKey{Epoch: 1, Hub: "default", Instance: history.InstanceID(id), Execution: "e"}}
+	in := &instance{world: w, key: contract.ExecutionKey{Epoch: 1, Hub: "default", Instance: history.InstanceID(id), Execution: "e"}}
 	in.record(&history.ExecutionStarted{Name: "joins", ExecutionID: "e"})
 	return in
 }
@@ -152,7 +153,7 @@ func (in *instance) run(bodies ...history.Body) (row []history.Event, status str
 	for _, b := range append([]history.Body{history.OrchestratorStarted{}}, bodies...) {
 		row = append(row, history.Event{ID: history.NoID, Time: time.Unix(1000, 0), Body: b})
 	}
-	episode, err := in.Episode(in.t.Context(), leader.EpisodeRequest{
+	episode, err := in.Episode(in.t.Context(), contract.EpisodeRequest{
 		Key: in.key, Name: "joins", Version: in.version, Episodes: int64(len(in.rows)), Arrived: row,
 		Pages: func(_ context.Context, fn func([]history.Event) error) error {
 			in.reads++
@@ -358,7 +359,7 @@ func TestWorkersThatNameTheVersionAreAskedFirst(t *testing.T) {
 		w.join("right", "right", bindJoins(), 0)
 		w.listed[20].Go.Versions = []string{"joins@2"}
 		start := func(id, version string) {
-			in := &instance{world: w, version: version, key: leader.ExecutionKey{Epoch: 1, Hub: "default", Instance: history.InstanceID(id), Execution: "e"}}
+			in := &instance{world: w, version: version, key: contract.ExecutionKey{Epoch: 1, Hub: "default", Instance: history.InstanceID(id), Execution: "e"}}
 			in.record(&history.ExecutionStarted{Name: "joins", Version: version, ExecutionID: "e"})
 		}
 		for i := range 10 {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/api"
 )
 
 // largeRequestBytes is the size from which on a request of another node needs memory from the pool.
@@ -29,7 +29,7 @@ func (e *Executor) take(request []byte) (give func(), err error) {
 		return func() { e.Replays.Give(bytes) }, nil
 	}
 	if !e.overdraft.begin(time.Now()) {
-		return nil, fmt.Errorf("%w: the memory of node %s for replays is in use", leader.ErrOverloaded, e.self)
+		return nil, fmt.Errorf("%w: the memory of node %s for replays is in use", api.ErrOverloaded, e.self)
 	}
 	e.Replays.Add(bytes)
 	return func() {

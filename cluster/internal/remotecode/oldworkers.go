@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A Go worker of an earlier release would misread a history with a form that it does not know. So the leader's node
@@ -18,7 +17,7 @@ import (
 // errOldWorker parks one instance. The worker still gets the others.
 var errOldWorker = func() error {
 	why := reason.OldWorker.With("history")
-	return why.Mark(contract.Because(leader.ErrNoLocal, why.Text()))
+	return why.Mark(contract.Because(contract.ErrNoLocal, why.Text()))
 }()
 
 // cannotRead reports whether the worker could not replay one of the events.
@@ -27,7 +26,7 @@ func cannotRead(w *history.Worker, events []history.Event) bool {
 }
 
 // readableBy returns a request whose history fails with [errOldWorker] where the worker could not replay it.
-func readableBy(w *history.Worker, req *leader.EpisodeRequest) *leader.EpisodeRequest {
+func readableBy(w *history.Worker, req *contract.EpisodeRequest) *contract.EpisodeRequest {
 	if workerwire.CanReadAll(w.Go.Release) {
 		return req
 	}

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/internal/reason"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // joinWith adds a worker that was built with a release of Reprise. It keeps no executions.
@@ -23,7 +23,7 @@ func TestOldWorkerGetsNoHistoryWithAPatchOfLevel8(t *testing.T) {
 		in, other := w.start("i"), w.start("other")
 		in.spells("a", "a")
 		in.rows[0] = append(in.rows[0], history.Event{ID: 1, Body: &history.PatchApplied{Patch: patches.SelectReportsCancellation}})
-		if _, _, err := in.run(letters("b")...); !errors.Is(err, leader.ErrNoLocal) || reason.Of(err).Code != reason.OldWorker {
+		if _, _, err := in.run(letters("b")...); !errors.Is(err, contract.ErrNoLocal) || reason.Of(err).Code != reason.OldWorker {
 			t.Errorf("got %v, want an error that parks the instance", err)
 		}
 		other.spells("a", "a")
@@ -39,8 +39,8 @@ func TestOldWorkerGetsNoHistoryWithAPatchOfLevel8(t *testing.T) {
 func TestWorkerThatNoNewNodeTakesGetsNoStep(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.joinWith("0.5")
-		in := &instance{world: w, key: leader.ExecutionKey{Epoch: 1, Hub: "default", Instance: "i", Execution: "e"}}
-		if _, _, err := in.run(&history.ExecutionStarted{Name: "joins", ExecutionID: "e"}); !errors.Is(err, leader.ErrUnbound) || w.steps > 0 {
+		in := &instance{world: w, key: contract.ExecutionKey{Epoch: 1, Hub: "default", Instance: "i", Execution: "e"}}
+		if _, _, err := in.run(&history.ExecutionStarted{Name: "joins", ExecutionID: "e"}); !errors.Is(err, contract.ErrUnbound) || w.steps > 0 {
 			t.Errorf("got %v after %d steps, want an instance that waits for code", err, w.steps)
 		}
 	})

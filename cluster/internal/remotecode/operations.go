@@ -10,11 +10,10 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Operations implements [leader.EntityExecutor].
-func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+func (e *Executor) Operations(ctx context.Context, req contract.EntityRequest) (history.Batch, error) {
 	older := e.olderReleases(&req)
 	batch, err := e.firstThatFits(ctx, req, older)
 	if weightOf(err) != int(history.UnfitSecondChoice) {
@@ -33,14 +32,14 @@ func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (hi
 	return batch, err
 }
 
-func (e *Executor) olderReleases(req *leader.EntityRequest) []uint64 {
+func (e *Executor) olderReleases(req *contract.EntityRequest) []uint64 {
 	if req.Writer == 0 || e.Cluster.Older == nil {
 		return nil
 	}
 	return e.Cluster.Older(workOfEntity(req), req.Writer, req.Created)
 }
 
-func workOfEntity(req *leader.EntityRequest) history.Work {
+func workOfEntity(req *contract.EntityRequest) history.Work {
 	return history.Work{Hub: req.Key.Hub, Kind: history.EntityWork, Name: req.Name}
 }
 
@@ -56,16 +55,16 @@ func isDelete(operation history.Event) bool {
 
 // firstThatFits runs operations on the first host whose code fits the first of them, here if possible. If
 // there is none, the error is the one that says most. The older releases must not drop fields.
-func (e *Executor) firstThatFits(ctx context.Context, req leader.EntityRequest, older []uint64) (history.Batch, error) {
+func (e *Executor) firstThatFits(ctx context.Context, req contract.EntityRequest, older []uint64) (history.Batch, error) {
 	return inOrder(e.Cluster.Route(rollout.Run{Work: workOfEntity(&req)}), func(only releases) (history.Batch, error) {
 		return e.firstAmong(ctx, req, older, only)
 	})
 }
 
-func (e *Executor) firstAmong(ctx context.Context, req leader.EntityRequest, older []uint64, only releases) (history.Batch, error) {
+func (e *Executor) firstAmong(ctx context.Context, req contract.EntityRequest, older []uint64, only releases) (history.Batch, error) {
 	release := e.Cluster.ReleaseOf(nil, e.self)
 	req.Older = slices.Contains(older, release)
-	batch, err := history.Batch{}, leader.ErrUnbound
+	batch, err := history.Batch{}, contract.ErrUnbound
 	if e.mayRunOn(e.self, only) {
 		batch, err = e.code.Operations(ctx, req)
 	}

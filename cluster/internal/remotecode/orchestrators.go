@@ -5,15 +5,15 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Episode implements [leader.Executor].
-func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+func (e *Executor) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	input := inputOfChild(&req)
 	episode, err := inOrder(e.Cluster.Route(runOf(&req)), func(only releases) (history.Episode, error) {
 		if err := e.Stalls.Await(ctx); err != nil { // the leader may have been replaced
@@ -48,7 +48,7 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 // ranNoLocal reports whether a host has refused an episode before the local attempt that it begins with. Code that
 // cannot go on after that attempt answers with the episode so far.
 func ranNoLocal(err error) bool {
-	for _, refusal := range []error{leader.ErrOverloaded, peer.ErrBusy, leader.ErrNoMemory, leader.ErrSuspect, leader.ErrEndsProcess} {
+	for _, refusal := range []error{api.ErrOverloaded, peer.ErrBusy, contract.ErrNoMemory, contract.ErrSuspect, contract.ErrEndsProcess} {
 		if errors.Is(err, refusal) {
 			return true
 		}
@@ -58,19 +58,19 @@ func ranNoLocal(err error) bool {
 }
 
 // Query implements [leader.Executor].
-func (e *Executor) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {
-	return inOrder(e.Cluster.Route(runOf(&q.Execution)), func(only releases) (leader.QueryAnswer, error) {
+func (e *Executor) Query(ctx context.Context, q contract.Inquiry) (api.QueryAnswer, error) {
+	return inOrder(e.Cluster.Route(runOf(&q.Execution)), func(only releases) (api.QueryAnswer, error) {
 		return hereOrElsewhere(e, q.Execution.Key, only,
-			func() (leader.QueryAnswer, error) {
+			func() (api.QueryAnswer, error) {
 				e.address(&q.Execution, route{node: e.self})
 				return e.code.Query(ctx, q)
 			},
-			func(here error) (leader.QueryAnswer, error) { return e.queryElsewhere(ctx, q, only, here) })
+			func(here error) (api.QueryAnswer, error) { return e.queryElsewhere(ctx, q, only, here) })
 	})
 }
 
 // address completes a request for one host. A query needs that, too: later episodes continue its replay.
-func (e *Executor) address(req *leader.EpisodeRequest, to route) {
+func (e *Executor) address(req *contract.EpisodeRequest, to route) {
 	req.NewFields = e.Cluster.NewFields(runOf(req), e.Cluster.ReleaseOf(to.worker, to.node))
 	if req.Asked != nil {
 		req.Asked.Set(e.Cluster.ReleaseName(to.worker, to.node))
@@ -78,12 +78,12 @@ func (e *Executor) address(req *leader.EpisodeRequest, to route) {
 }
 
 // errUnfitBefore stands for the answer of this node's code if that was not asked; see [position].
-var errUnfitBefore = fmt.Errorf("%w with code that fits", leader.ErrUnbound)
+var errUnfitBefore = fmt.Errorf("%w with code that fits", contract.ErrUnbound)
 
 // hereOrElsewhere runs a step of an execution on this node if it can, and otherwise on another host.
-func hereOrElsewhere[A any](e *Executor, key leader.ExecutionKey, only releases, here func() (A, error), there func(here error) (A, error)) (A, error) {
+func hereOrElsewhere[A any](e *Executor, key contract.ExecutionKey, only releases, here func() (A, error), there func(here error) (A, error)) (A, error) {
 	if !e.mayRunOn(e.self, only) {
-		return there(leader.ErrUnbound)
+		return there(contract.ErrUnbound)
 	}
 	hs := e.hosts
 	if hs.isUnfitHere(key) {
@@ -100,7 +100,7 @@ func hereOrElsewhere[A any](e *Executor, key leader.ExecutionKey, only releases,
 	return answer, err
 }
 
-func (e *Executor) searchFor(req *leader.EpisodeRequest, only releases, here error) *search {
+func (e *Executor) searchFor(req *contract.EpisodeRequest, only releases, here error) *search {
 	if req.Pages == nil {
 		whole := req.History
 		req.Pages = func(ctx context.Context, fn func([]history.Event) error) error {
@@ -119,7 +119,7 @@ func (e *Executor) searchFor(req *leader.EpisodeRequest, only releases, here err
 }
 
 // episodeElsewhere clears *untried if a host may have begun the local attempt.
-func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeRequest, only releases, untried *bool, here error) (history.Episode, error) {
+func (e *Executor) episodeElsewhere(ctx context.Context, req contract.EpisodeRequest, only releases, untried *bool, here error) (history.Episode, error) {
 	s := e.searchFor(&req, only, here)
 	s.isEpisode = true
 	if err := e.hosts.isolateNewUpdate(s, &req); err != nil {
@@ -134,7 +134,7 @@ func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeReque
 		*untried = *untried && ranNoLocal(err)
 		err = e.addRelease(v.worker, v.node, &episode, err)
 		if err == nil && len(episode.Unrecorded) > 0 {
-			if err = e.hosts.askOtherRelease(v, &episode, req.Arrived); err == leader.ErrNoHandler {
+			if err = e.hosts.askOtherRelease(v, &episode, req.Arrived); err == contract.ErrNoHandler {
 				refusing = new(episode)
 			}
 		}
@@ -159,8 +159,8 @@ func sentBy(w *history.Worker, all []contract.SentResult) (sent []contract.SentR
 	return sent
 }
 
-func (e *Executor) queryElsewhere(ctx context.Context, q leader.Inquiry, only releases, here error) (leader.QueryAnswer, error) {
-	answer, err := elsewhere(ctx, e.hosts, e.searchFor(&q.Execution, only, here), here, func(v *visit) (leader.QueryAnswer, error) {
+func (e *Executor) queryElsewhere(ctx context.Context, q contract.Inquiry, only releases, here error) (api.QueryAnswer, error) {
+	answer, err := elsewhere(ctx, e.hosts, e.searchFor(&q.Execution, only, here), here, func(v *visit) (api.QueryAnswer, error) {
 		e.address(&q.Execution, v.route)
 		return e.watchedQuery(v, &q)
 	})
@@ -170,12 +170,12 @@ func (e *Executor) queryElsewhere(ctx context.Context, q leader.Inquiry, only re
 	return answer, err
 }
 
-func (e *Executor) episodeOn(v *visit, req *leader.EpisodeRequest) (episode history.Episode, err error) {
+func (e *Executor) episodeOn(v *visit, req *contract.EpisodeRequest) (episode history.Episode, err error) {
 	episode, v.mark, err = steps.Episode(v.ctx, e.callOf(v.route), req, v.mark)
 	switch tooLong, ok := errors.AsType[*steps.TooLongError](err); {
 	case ok && tooLong.Carries:
 		err = fmt.Errorf("%w where its history is; %v binds %q, but the events that it carries over cannot be sent back: %w: %d bytes, at most %d are allowed",
-			leader.ErrUnbound, v.route, req.Name, peer.ErrTooLong, tooLong.Bytes, steps.MaxAnswerBytes)
+			contract.ErrUnbound, v.route, req.Name, peer.ErrTooLong, tooLong.Bytes, steps.MaxAnswerBytes)
 	case ok:
 		err = tooLargeError{tooLong}
 	}
@@ -190,7 +190,7 @@ func (e tooLargeError) TooLarge() string {
 	return e.Error() + "; await something in between, or pass references to large data"
 }
 
-func (e *Executor) queryOn(v *visit, q *leader.Inquiry) (answer leader.QueryAnswer, err error) {
+func (e *Executor) queryOn(v *visit, q *contract.Inquiry) (answer api.QueryAnswer, err error) {
 	answer, v.mark, err = steps.Query(v.ctx, e.callOf(v.route), q, v.mark)
 	return answer, err
 }

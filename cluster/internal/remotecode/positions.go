@@ -3,8 +3,8 @@ package remotecode
 import (
 	"time"
 
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // position says which host has a copy of an execution.
@@ -23,13 +23,13 @@ const positionBytes = 320
 
 // trash has the executions that a host should be told to forget.
 type trash struct {
-	keys     map[leader.ExecutionKey]struct{}
+	keys     map[contract.ExecutionKey]struct{}
 	sending  bool
 	failures int // in a row
 }
 
 // isUnfitHere reports whether this node's code need not be asked.
-func (hs *hosts) isUnfitHere(key leader.ExecutionKey) bool {
+func (hs *hosts) isUnfitHere(key contract.ExecutionKey) bool {
 	if hs.placed.Load() == 0 {
 		return false
 	}
@@ -39,7 +39,7 @@ func (hs *hosts) isUnfitHere(key leader.ExecutionKey) bool {
 }
 
 // Keeper is that of a [leader.Config].
-func (e *Executor) Keeper(key leader.ExecutionKey) (process string, mark uint64) {
+func (e *Executor) Keeper(key contract.ExecutionKey) (process string, mark uint64) {
 	hs := e.hosts
 	if hs.placed.Load() == 0 {
 		return "", 0
@@ -89,7 +89,7 @@ func (hs *hosts) maxPositions() int {
 }
 
 // forget drops the position of an execution, and has its host drop the copy.
-func (hs *hosts) forget(key leader.ExecutionKey) {
+func (hs *hosts) forget(key contract.ExecutionKey) {
 	if hs.placed.Load() == 0 {
 		return
 	}
@@ -108,14 +108,14 @@ func (hs *hosts) forgetEpoch(partition uint32, epoch uint64) {
 	}
 }
 
-func (hs *hosts) forgetLocked(key leader.ExecutionKey) {
+func (hs *hosts) forgetLocked(key contract.ExecutionKey) {
 	if h := hs.unplace(key); h != nil {
 		hs.discard(h, key)
 	}
 }
 
 // unplace drops a position, and returns its host; nil if there is none. Call with mu held.
-func (hs *hosts) unplace(key leader.ExecutionKey) *host {
+func (hs *hosts) unplace(key contract.ExecutionKey) *host {
 	h := hs.positions[key].host
 	if h != nil {
 		delete(hs.positions, key)
@@ -126,9 +126,9 @@ func (hs *hosts) unplace(key leader.ExecutionKey) *host {
 }
 
 // discard plans to tell a host to drop its copy. That only saves memory, so it may be left out. Call with mu held.
-func (hs *hosts) discard(h *host, key leader.ExecutionKey) {
+func (hs *hosts) discard(h *host, key contract.ExecutionKey) {
 	if h.trash.keys == nil {
-		h.trash.keys = make(map[leader.ExecutionKey]struct{})
+		h.trash.keys = make(map[contract.ExecutionKey]struct{})
 	}
 	if len(h.trash.keys) < hs.maxPositions() {
 		h.trash.keys[key] = struct{}{}

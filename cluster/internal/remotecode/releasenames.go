@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // releaseError is an error that the code of one release has caused. Several hosts may be asked, and only one of their
@@ -33,5 +33,5 @@ func (e *Executor) addRelease(w *history.Worker, node peer.NodeID, episode *hist
 
 func causedByCode(err error) bool {
 	_, tooLarge := errors.AsType[tooLargeError](err)
-	return tooLarge || errors.Is(err, leader.ErrPanicked) || errors.Is(err, leader.ErrCodec) || errors.Is(err, leader.ErrEndsProcess) || unfit(err)
+	return tooLarge || errors.Is(err, contract.ErrPanicked) || errors.Is(err, contract.ErrCodec) || errors.Is(err, contract.ErrEndsProcess) || unfit(err)
 }

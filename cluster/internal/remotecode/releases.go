@@ -6,11 +6,12 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // releases are those that may run a step. Nil: all may.
@@ -32,14 +33,14 @@ func (e *Executor) nodesAmong(nodes []peer.NodeID, only releases) []peer.NodeID 
 	return slices.DeleteFunc(slices.Clone(nodes), func(node peer.NodeID) bool { return !e.mayRunOn(node, only) })
 }
 
-func runOf(req *leader.EpisodeRequest) rollout.Run {
+func runOf(req *contract.EpisodeRequest) rollout.Run {
 	work := history.Work{Hub: req.Key.Hub, Kind: history.OrchestratorWork, Name: req.Name, Version: req.Version}
 	return rollout.Run{Work: work, Instance: req.Key.Instance, Begun: req.Episodes > 0 || req.Origin.Rewound, Origin: req.Origin}
 }
 
 // inputOfChild returns where the start of a child will be, once a host has got it: as news, or for a replay. It returns
 // nil for other runs.
-func inputOfChild(req *leader.EpisodeRequest) *atomic.Pointer[history.ExecutionStarted] {
+func inputOfChild(req *contract.EpisodeRequest) *atomic.Pointer[history.ExecutionStarted] {
 	if req.Origin.Caller == 0 {
 		return nil
 	}
@@ -83,7 +84,7 @@ func inOrder[A any](r *rollout.Route, run func(releases) (A, error)) (answer A, 
 			err = weightier(before, err, true)
 		}
 	}
-	if len(r.Second) > 0 && (asksOthers(err) || doesNotFit(err) || errors.Is(err, leader.ErrOverloaded)) {
+	if len(r.Second) > 0 && (asksOthers(err) || doesNotFit(err) || errors.Is(err, api.ErrOverloaded)) {
 		then(r.Second)
 	}
 	if len(r.Last) > 0 && doesNotFit(err) {
@@ -97,7 +98,7 @@ func inOrder[A any](r *rollout.Route, run func(releases) (A, error)) (answer A, 
 // doesNotFit reports whether the code that was asked is not meant for a step. Code that panics is.
 func doesNotFit(err error) bool {
 	_, entity := errors.AsType[*history.UnfitError](err)
-	return entity || unfit(err) || errors.Is(err, leader.ErrNoHandler) || err != nil && weightOf(err) == 0
+	return entity || unfit(err) || errors.Is(err, contract.ErrNoHandler) || err != nil && weightOf(err) == 0
 }
 
 // splitError has the leader repeat an episode with so many messages.
@@ -109,7 +110,7 @@ func (e splitError) MaxMessages() int { return int(e) }
 // isolateNewUpdate returns a [splitError] if an episode has other messages beside an update that its code has not
 // handled so far, and there are several releases. Once a local activity has run, the episode could not move to another one.
 // A first episode stays whole: it must see the update that came with the start, or it may end without it.
-func (hs *hosts) isolateNewUpdate(s *search, req *leader.EpisodeRequest) error {
+func (hs *hosts) isolateNewUpdate(s *search, req *contract.EpisodeRequest) error {
 	i := slices.IndexFunc(req.Arrived, func(e history.Event) bool {
 		u, ok := e.Body.(*history.UpdateRequested)
 		return ok && !slices.Contains(req.Updates, u.Name)
@@ -127,7 +128,7 @@ func (hs *hosts) isolateNewUpdate(s *search, req *leader.EpisodeRequest) error {
 }
 
 // askOtherRelease returns an error if a worker has no handler for an update, and another release may have one:
-// [leader.ErrNoHandler] if nothing else has happened in the episode, or else a [splitError]. That is left for an update that
+// [contract.ErrNoHandler] if nothing else has happened in the episode, or else a [splitError]. That is left for an update that
 // only the release of the last episode handles. An episode that has run a local activity stands, or that would run twice.
 func (hs *hosts) askOtherRelease(v *visit, episode *history.Episode, arrived []history.Event) error {
 	i := slices.IndexFunc(episode.Unrecorded, func(u history.UnrecordedUpdate) bool {
@@ -142,7 +143,7 @@ func (hs *hosts) askOtherRelease(v *visit, episode *history.Episode, arrived []h
 	switch before := episode.Unrecorded[i].Index; {
 	case !slices.ContainsFunc(hs.workersFor(v.search.work), isOther):
 	case episode.Empty(arrived) && len(arrived) == 2:
-		return leader.ErrNoHandler
+		return contract.ErrNoHandler
 	case len(arrived) > 2 && before < len(arrived)-1 &&
 		!slices.ContainsFunc(episode.Decided, func(e history.Event) bool { return e.Body.Kind() == history.KindLocalTaskRun }):
 		return splitError(max(before, 1))

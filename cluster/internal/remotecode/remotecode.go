@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/stall"
@@ -18,7 +19,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Code is the code that this node binds. An error is [leader.ErrUnbound] if it does not bind
+// Code is the code that this node binds. An error is [contract.ErrUnbound] if it does not bind
 // a name, and a [history.NondeterminismError] if the code does not fit the history.
 type Code interface {
 	leader.Executor
@@ -109,7 +110,7 @@ func (e *Executor) Serving() int { return int(e.serving.Load()) }
 func (e *Executor) HostsChanged() { e.hosts.changed() }
 
 // Forget implements [leader.Executor].
-func (e *Executor) Forget(key leader.ExecutionKey) {
+func (e *Executor) Forget(key contract.ExecutionKey) {
 	e.hosts.forget(key)
 	e.code.Forget(key)
 }

@@ -7,11 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // search looks for a host that can run a step which this node cannot.
@@ -19,7 +20,7 @@ type search struct {
 	work      history.Work
 	nodes     []peer.NodeID // the others that bind the name
 	only      releases
-	key       leader.ExecutionKey
+	key       contract.ExecutionKey
 	isEpisode bool
 	episodes  int64 // recorded before the step
 	unfitHere bool  // see [position]
@@ -49,7 +50,7 @@ type silentError struct{}
 
 func (silentError) Error() string      { return reason.WorkersSilent.Text() }
 func (silentError) Why() reason.Reason { return reason.WorkersSilent.With() }
-func (silentError) Unwrap() error      { return leader.ErrUnbound }
+func (silentError) Unwrap() error      { return contract.ErrUnbound }
 
 // lostEpisodeError has the leader ask again at once. The lost host may still run local activities, so the next one
 // needs a higher fence.
@@ -103,7 +104,7 @@ func (hs *hosts) leave(ctx context.Context, v *visit, err error) {
 	recovered := weightOf(err) != passing && h.pulse.heard()
 	switch {
 	case err == nil || ctx.Err() != nil || isFinal(err):
-	case isLost(err) || errors.Is(err, leader.ErrOverloaded) || errors.Is(err, peer.ErrBusy):
+	case isLost(err) || errors.Is(err, api.ErrOverloaded) || errors.Is(err, peer.ErrBusy):
 		if v.worker == nil || h.worker != nil && h.worker.ID == v.worker.ID { // or it has a new connection
 			h.failed = time.Now()
 		}
@@ -152,8 +153,8 @@ func isFinal(err error) bool {
 // refusalsOf returns how much a worker's error counts towards [maxRefusals]: fully if it depends only on the code.
 func refusalsOf(err error) int {
 	entity, ok := errors.AsType[*history.UnfitError](err)
-	unbound := errors.Is(err, leader.ErrUnbound) && !errors.Is(err, leader.ErrNoLocal) && !errors.Is(err, leader.ErrWithheld)
-	if ok && entity.Kind != history.UnfitCodec || unbound || unfit(err) || errors.Is(err, leader.ErrNoHandler) || errors.Is(err, leader.ErrPanicked) {
+	unbound := errors.Is(err, contract.ErrUnbound) && !errors.Is(err, contract.ErrNoLocal) && !errors.Is(err, contract.ErrWithheld)
+	if ok && entity.Kind != history.UnfitCodec || unbound || unfit(err) || errors.Is(err, contract.ErrNoHandler) || errors.Is(err, contract.ErrPanicked) {
 		return maxRefusals
 	}
 	return 1
@@ -178,21 +179,21 @@ func weightOf(err error) int {
 		return 0
 	case errors.Is(err, errSilent):
 		return passing
-	case errors.Is(err, leader.ErrCodec) && !reason.Of(err).Code.IsOfType(): // leaders try it again
+	case errors.Is(err, contract.ErrCodec) && !reason.Of(err).Code.IsOfType(): // leaders try it again
 		return 8
-	case errors.Is(err, leader.ErrCodec): // that host may be able to run it soon
+	case errors.Is(err, contract.ErrCodec): // that host may be able to run it soon
 		return 7
-	case errors.Is(err, leader.ErrPanicked): // more than any [history.UnfitKind]: that code is meant for the step
+	case errors.Is(err, contract.ErrPanicked): // more than any [history.UnfitKind]: that code is meant for the step
 		return 6
-	case errors.Is(err, leader.ErrNoHandler):
+	case errors.Is(err, contract.ErrNoHandler):
 		return 4
-	case errors.Is(err, leader.ErrNoMemory):
+	case errors.Is(err, contract.ErrNoMemory):
 		return 3
 	case unfit(err):
 		return 2
-	case errors.Is(err, leader.ErrNoLocal), errors.Is(err, peer.ErrTooLong) && errors.Is(err, leader.ErrUnbound):
+	case errors.Is(err, contract.ErrNoLocal), errors.Is(err, peer.ErrTooLong) && errors.Is(err, contract.ErrUnbound):
 		return 1
-	case errors.Is(err, leader.ErrUnbound):
+	case errors.Is(err, contract.ErrUnbound):
 		return 0
 	}
 	return passing
@@ -202,7 +203,7 @@ func weightOf(err error) int {
 // without code.
 func weightier(err, next error, ofWorker bool) error {
 	switch a, b := weightOf(err), weightOf(next); {
-	case b > a, b == passing, a == 0 && ofWorker && !errors.Is(err, leader.ErrWithheld):
+	case b > a, b == passing, a == 0 && ofWorker && !errors.Is(err, contract.ErrWithheld):
 		return next
 	}
 	return err
@@ -210,7 +211,7 @@ func weightier(err, next error, ofWorker bool) error {
 
 // asksOthers reports whether other hosts are asked after this node's code has answered with err.
 func asksOthers(err error) bool {
-	return err != nil && (errors.Is(err, leader.ErrUnbound) || unfit(err))
+	return err != nil && (errors.Is(err, contract.ErrUnbound) || unfit(err))
 }
 
 // unfit reports whether an error says that the code does not fit the history.

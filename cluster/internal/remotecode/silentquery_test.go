@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // The query leaves a silent worker for another one, which cannot run it either. The router must try again.
@@ -22,7 +22,7 @@ func TestQueryOfASilentWorkerMayBeRepeated(t *testing.T) {
 			return nil, ctx.Err()
 		}
 		w.mu.Unlock()
-		_, err := w.Query(t.Context(), leader.Inquiry{Query: history.NotesQuery, Execution: leader.EpisodeRequest{
+		_, err := w.Query(t.Context(), contract.Inquiry{Query: history.NotesQuery, Execution: contract.EpisodeRequest{
 			Key: in.key, Name: "joins", Episodes: 1,
 			History: func(context.Context) ([]history.Event, error) { return in.rows[0], nil },
 		}})

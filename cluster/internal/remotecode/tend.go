@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A step may take any time, but a host answers a ping at once. One that does not is silent: it is frozen, or its
@@ -157,7 +157,7 @@ func (e *Executor) ping(ctx context.Context, h *host, to route, timeout time.Dur
 }
 
 // nextTrash takes the keys for the next call to forget. Call with mu held.
-func (h *host) nextTrash() (keys []leader.ExecutionKey) {
+func (h *host) nextTrash() (keys []contract.ExecutionKey) {
 	t := &h.trash
 	switch {
 	case t.sending || len(t.keys) == 0:
@@ -180,7 +180,7 @@ func (h *host) nextTrash() (keys []leader.ExecutionKey) {
 	return keys
 }
 
-func (e *Executor) sendTrash(ctx context.Context, h *host, to route, keys []leader.ExecutionKey) {
+func (e *Executor) sendTrash(ctx context.Context, h *host, to route, keys []contract.ExecutionKey) {
 	ctx, cancel := context.WithTimeout(ctx, tendTimeout)
 	defer cancel()
 	err := steps.Forget(ctx, e.callOf(to), keys)

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Each step on another host goes through the warden, which sees whether code ends that host. A Go worker is less
@@ -21,7 +22,7 @@ func hostOf(v *visit) suspects.Host {
 	return suspects.Host{Node: v.node}
 }
 
-func (e *Executor) watchedEpisode(v *visit, req *leader.EpisodeRequest) (history.Episode, error) {
+func (e *Executor) watchedEpisode(v *visit, req *contract.EpisodeRequest) (history.Episode, error) {
 	sent := req
 	if v.worker != nil {
 		if cannotRead(v.worker, req.Arrived) {
@@ -40,12 +41,12 @@ func (e *Executor) watchedEpisode(v *visit, req *leader.EpisodeRequest) (history
 	return episode, err
 }
 
-func (e *Executor) watchedQuery(v *visit, q *leader.Inquiry) (leader.QueryAnswer, error) {
+func (e *Executor) watchedQuery(v *visit, q *contract.Inquiry) (api.QueryAnswer, error) {
 	sent := *q
 	if v.worker != nil {
 		sent.Execution = *readableBy(v.worker, &q.Execution)
 	}
-	answer, err := e.Cluster.Warden.Query(v.ctx, hostOf(v), q, func() (leader.QueryAnswer, error) { return e.queryOn(v, &sent) })
+	answer, err := e.Cluster.Warden.Query(v.ctx, hostOf(v), q, func() (api.QueryAnswer, error) { return e.queryOn(v, &sent) })
 	switch {
 	case v.worker == nil:
 	case err != nil:
@@ -56,8 +57,8 @@ func (e *Executor) watchedQuery(v *visit, q *leader.Inquiry) (leader.QueryAnswer
 	return answer, err
 }
 
-func (e *Executor) watchedOperations(v *visit, req leader.EntityRequest) (history.Batch, error) {
-	batch, err := e.Cluster.Warden.Operations(v.ctx, hostOf(v), req, func(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+func (e *Executor) watchedOperations(v *visit, req contract.EntityRequest) (history.Batch, error) {
+	batch, err := e.Cluster.Warden.Operations(v.ctx, hostOf(v), req, func(ctx context.Context, req contract.EntityRequest) (history.Batch, error) {
 		return steps.Operations(ctx, e.callOf(v.route), &req)
 	})
 	switch unfit, isUnfit := errors.AsType[*history.UnfitError](err); {

@@ -8,16 +8,16 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/pack"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// withheld returns [leader.ErrWithheld] instead of err if the only code for a step waits for the preflight of workers.
+// withheld returns [contract.ErrWithheld] instead of err if the only code for a step waits for the preflight of workers.
 func (hs *hosts) withheld(s *search, err error) error {
-	if len(s.tried) == 0 && errors.Is(err, leader.ErrUnbound) && weightOf(err) == 0 && hs.cluster.Withheld != nil && hs.cluster.Withheld(s.work) {
-		return leader.ErrWithheld
+	if len(s.tried) == 0 && errors.Is(err, contract.ErrUnbound) && weightOf(err) == 0 && hs.cluster.Withheld != nil && hs.cluster.Withheld(s.work) {
+		return contract.ErrWithheld
 	}
 	return err
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -203,7 +203,7 @@ func (c *releaseCheck) checkAll(ctx context.Context) error {
 			continue
 		}
 		switch found, err := c.guardedCheck(ctx, source, w, name); {
-		case errors.Is(err, leader.ErrEndsProcess):
+		case errors.Is(err, contract.ErrEndsProcess):
 			c.verdicts[name] = workerwire.Verdict{Reason: "the check is " + err.Error()}
 		case err != nil:
 			errs = append(errs, err)

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -33,13 +33,13 @@ type echoKey struct {
 }
 
 type echo struct {
-	refusal *leader.OverloadError
+	refusal *api.OverloadError
 	until   time.Time
 }
 
 // note remembers an error if it is a refusal under load.
 func (es *echoes) note(key echoKey, err error) {
-	refusal, ok := errors.AsType[*leader.OverloadError](err)
+	refusal, ok := errors.AsType[*api.OverloadError](err)
 	if !ok {
 		return
 	}

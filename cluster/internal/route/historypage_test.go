@@ -4,13 +4,13 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A fork gets the stored episodes from the node that leads the other instance.
 func TestStoredEpisodesTravel(t *testing.T) {
-	page := leader.HistoryPage{Stored: []history.StoredEpisode{
+	page := api.HistoryPage{Stored: []history.StoredEpisode{
 		{Row: []byte("first"), Payloads: []history.PayloadRow{{ID: 1<<63 | 1, Data: []byte("payload")}}}, {Row: []byte("second")},
 	}}
 	sent, err := encodeHistoryPage(page)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/idle"
@@ -25,12 +26,12 @@ type Request[Q, A any] struct {
 // request declares a [Request].
 type request[Q, A any] struct {
 	method   peer.Method
-	instance func(Q) leader.InstanceRef
+	instance func(Q) api.InstanceRef
 	// identity lets Invoke give an identity to a request that has none. Every request may be repeated, so
 	// this is nil only if a second copy changes nothing.
-	identity func(*Q) *leader.RequestIdentity
+	identity func(*Q) *api.RequestIdentity
 	call     func(*leader.Leader, context.Context, Q) (A, error)
-	// refusedWhole is set if each [leader.ErrOverloaded] of the leader proves that nothing was done.
+	// refusedWhole is set if each [api.ErrOverloaded] of the leader proves that nothing was done.
 	refusedWhole bool
 	// refusedAs returns the name by which leaders refuse the request under load. Nil or empty: a node repeats no refusal.
 	refusedAs func(Q) string
@@ -38,9 +39,9 @@ type request[Q, A any] struct {
 
 // head is what the router needs to know of one request.
 type head struct {
-	instance  leader.InstanceRef
-	identity  *leader.RequestIdentity // in the request; nil if it needs none
-	refusedAs string                  // only while the identity is empty
+	instance  api.InstanceRef
+	identity  *api.RequestIdentity // in the request; nil if it needs none
+	refusedAs string               // only while the identity is empty
 }
 
 func declare[Q, A any](d request[Q, A]) *Request[Q, A] {
@@ -61,11 +62,11 @@ func declare[Q, A any](d request[Q, A]) *Request[Q, A] {
 
 // DeclareChange declares a request that changes one instance and has no answer, so that it can stand beside its only
 // sender. Call it while packages are initialized. head returns the instance, and the identity in the request.
-func DeclareChange[Q any](method peer.Method, call func(*leader.Leader, context.Context, Q) error, head func(*Q) (leader.InstanceRef, *leader.RequestIdentity)) *Request[Q, struct{}] {
+func DeclareChange[Q any](method peer.Method, call func(*leader.Leader, context.Context, Q) error, head func(*Q) (api.InstanceRef, *api.RequestIdentity)) *Request[Q, struct{}] {
 	return declare(request[Q, struct{}]{
 		method: method, call: noAnswer(call),
-		instance: func(q Q) leader.InstanceRef { ref, _ := head(&q); return ref },
-		identity: func(q *Q) *leader.RequestIdentity { _, who := head(q); return who },
+		instance: func(q Q) api.InstanceRef { ref, _ := head(&q); return ref },
+		identity: func(q *Q) *api.RequestIdentity { _, who := head(q); return who },
 	})
 }
 
@@ -102,10 +103,10 @@ func (k *kind) invoke(ctx context.Context, r *Router, q, answer any) error {
 func (k *kind) invokeWithIdentity(ctx context.Context, r *Router, h head, q, answer any) error {
 	who, before := h.identity, *h.identity
 	defer func() { *who = before }() // a repetition by await gets another one
-	*who = leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
+	*who = api.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
 	for redated := 0; ; redated++ {
 		err := k.invokeAsIs(ctx, r, h, q, answer)
-		var expired *leader.ExpiredError
+		var expired *api.ExpiredError
 		if !errors.As(err, &expired) || redated == maxRedated {
 			return err
 		}
@@ -138,8 +139,8 @@ func (k *kind) await(ctx context.Context, r *Router, q, answer any) error {
 		err := k.invoke(once, r, q, answer)
 		over := once.Err() != nil && ctx.Err() == nil
 		cancel()
-		if repeated && errors.Is(err, leader.ErrRequestExpired) {
-			return leader.ErrRequestExpired // without the clock: an earlier try may have been executed
+		if repeated && errors.Is(err, api.ErrRequestExpired) {
+			return api.ErrRequestExpired // without the clock: an earlier try may have been executed
 		}
 		if repeated {
 			err = rpc.AfterUnknownOutcome(err)
@@ -165,18 +166,18 @@ type historyPage struct {
 	Home        string                  `msgpack:",omitempty"`
 }
 
-func encodeHistoryPage(p leader.HistoryPage) ([]byte, error) {
+func encodeHistoryPage(p api.HistoryPage) ([]byte, error) {
 	return msgpack.Marshal(historyPage{p.Execution, history.EncodeEvents(p.Events), p.NextEpisode, p.Stored, p.QueueAge, p.Writer, p.Home})
 }
 
-func decodeHistoryPage(b []byte) (leader.HistoryPage, error) {
+func decodeHistoryPage(b []byte) (api.HistoryPage, error) {
 	var sent historyPage
 	if err := msgpack.Unmarshal(b, &sent); err != nil {
-		return leader.HistoryPage{}, fmt.Errorf("decode history: %w", err)
+		return api.HistoryPage{}, fmt.Errorf("decode history: %w", err)
 	}
 	events, err := history.DecodeEvents(sent.Events)
 	if err != nil {
-		return leader.HistoryPage{}, fmt.Errorf("decode history: %w", err)
+		return api.HistoryPage{}, fmt.Errorf("decode history: %w", err)
 	}
-	return leader.HistoryPage{Execution: sent.Execution, Events: events, NextEpisode: sent.NextEpisode, Stored: sent.Stored, QueueAge: sent.QueueAge, Writer: sent.Writer, Home: sent.Home}, nil
+	return api.HistoryPage{Execution: sent.Execution, Events: events, NextEpisode: sent.NextEpisode, Stored: sent.Stored, QueueAge: sent.QueueAge, Writer: sent.Writer, Home: sent.Home}, nil
 }

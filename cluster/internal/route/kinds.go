@@ -7,6 +7,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -84,7 +85,7 @@ func (k *kind) serve(ctx context.Context, r *Router, body []byte) ([]byte, error
 	if err := k.call(l, ctx, q, answer); err != nil {
 		return nil, err
 	}
-	if page, ok := answer.(*leader.HistoryPage); ok {
+	if page, ok := answer.(*api.HistoryPage); ok {
 		return encodeHistoryPage(*page)
 	}
 	return msgpack.Marshal(answer)
@@ -98,7 +99,7 @@ func (k *kind) partitionOf(r *Router, q any) (uint32, bool) {
 }
 
 func decodeAnswer(b []byte, answer any) (err error) {
-	if page, ok := answer.(*leader.HistoryPage); ok {
+	if page, ok := answer.(*api.HistoryPage); ok {
 		*page, err = decodeHistoryPage(b)
 		return err
 	}
@@ -116,7 +117,7 @@ func forget(answer any) { reflect.ValueOf(answer).Elem().SetZero() }
 func SentTypes() (all []reflect.Type) {
 	for _, k := range declared {
 		q, answer := k.blank()
-		if _, ok := answer.(*leader.HistoryPage); ok {
+		if _, ok := answer.(*api.HistoryPage); ok {
 			answer = new(historyPage)
 		}
 		all = append(all, reflect.TypeOf(q).Elem(), reflect.TypeOf(answer).Elem())

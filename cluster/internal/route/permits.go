@@ -8,32 +8,33 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func limiterOwner(hub history.TaskHub, name string) leader.InstanceRef {
-	return leader.InstanceRef{Hub: hub, ID: history.LimiterOwner(name)}
+func limiterOwner(hub history.TaskHub, name string) api.InstanceRef {
+	return api.InstanceRef{Hub: hub, ID: history.LimiterOwner(name)}
 }
 
 // The requests of operators to the owners of limiters.
 var (
-	Limiters = declareReading(reading[leader.LimitersRequest, []history.LimiterState]{
+	Limiters = declareReading(reading[api.LimitersRequest, []history.LimiterState]{
 		method:    "limiter/list",
-		partition: func(q leader.LimitersRequest) uint32 { return q.Partition },
+		partition: func(q api.LimitersRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).Limiters,
 	})
-	Limiter = declare(request[leader.LimiterRequest, history.LimiterDetail]{
+	Limiter = declare(request[api.LimiterRequest, history.LimiterDetail]{
 		method:   "limiter/detail",
-		instance: func(q leader.LimiterRequest) leader.InstanceRef { return limiterOwner(q.Hub, q.Query.Limiter) },
+		instance: func(q api.LimiterRequest) api.InstanceRef { return limiterOwner(q.Hub, q.Query.Limiter) },
 		call:     (*leader.Leader).Limiter,
 	})
-	ChangeLimiter = declare(request[leader.ChangeLimiterRequest, struct{}]{
+	ChangeLimiter = declare(request[api.ChangeLimiterRequest, struct{}]{
 		method:   "limiter/change",
-		instance: func(q leader.ChangeLimiterRequest) leader.InstanceRef { return limiterOwner(q.Hub, q.Change.Limiter) },
-		identity: func(q *leader.ChangeLimiterRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.ChangeLimiterRequest) api.InstanceRef { return limiterOwner(q.Hub, q.Change.Limiter) },
+		identity: func(q *api.ChangeLimiterRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).ChangeLimiter),
 	})
 )

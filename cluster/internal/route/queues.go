@@ -1,35 +1,36 @@
 package route
 
 import (
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The requests to the owners of queues.
 var (
-	ChangeQueue = declare(request[leader.ChangeQueueRequest, history.QueueState]{
+	ChangeQueue = declare(request[api.ChangeQueueRequest, history.QueueState]{
 		method: "queue/change",
-		instance: func(q leader.ChangeQueueRequest) leader.InstanceRef {
-			return leader.QueueOwnerRef(q.Hub, q.Change.Queue)
+		instance: func(q api.ChangeQueueRequest) api.InstanceRef {
+			return api.QueueOwnerRef(q.Hub, q.Change.Queue)
 		},
-		identity: func(q *leader.ChangeQueueRequest) *leader.RequestIdentity { return &q.Identity },
+		identity: func(q *api.ChangeQueueRequest) *api.RequestIdentity { return &q.Identity },
 		call:     (*leader.Leader).ChangeQueue,
 	})
-	Queue = declare(request[leader.QueueRequest, history.QueueDetail]{
+	Queue = declare(request[api.QueueRequest, history.QueueDetail]{
 		method:   "queue/describe",
-		instance: func(q leader.QueueRequest) leader.InstanceRef { return leader.QueueOwnerRef(q.Hub, q.Query.Queue) },
+		instance: func(q api.QueueRequest) api.InstanceRef { return api.QueueOwnerRef(q.Hub, q.Query.Queue) },
 		call:     (*leader.Leader).Queue,
 	})
-	QueuePosition = declare(request[leader.PositionRequest, leader.PositionAnswer]{
+	QueuePosition = declare(request[api.PositionRequest, api.PositionAnswer]{
 		method: "queue/position",
-		instance: func(q leader.PositionRequest) leader.InstanceRef {
-			return leader.QueueOwnerRef(q.Instance.Hub, q.Queue)
+		instance: func(q api.PositionRequest) api.InstanceRef {
+			return api.QueueOwnerRef(q.Instance.Hub, q.Queue)
 		},
 		call: (*leader.Leader).QueuePosition,
 	})
-	Queues = declareReading(reading[leader.QueuesRequest, leader.QueuesPage]{
+	Queues = declareReading(reading[api.QueuesRequest, api.QueuesPage]{
 		method:    "queue/list",
-		partition: func(q leader.QueuesRequest) uint32 { return q.Partition },
+		partition: func(q api.QueuesRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).Queues,
 	})
 )

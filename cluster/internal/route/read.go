@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -35,11 +36,11 @@ func (t *Reading[Q, A]) Read(ctx context.Context, r *Router, q Q) (answer A, err
 }
 
 // CountHubs counts the orchestrations of a task hub in all partitions; "": of all task hubs.
-func (r *Router) CountHubs(ctx context.Context, l *layout.Layout, hub history.TaskHub) (map[history.TaskHub]leader.HubCount, error) {
+func (r *Router) CountHubs(ctx context.Context, l *layout.Layout, hub history.TaskHub) (map[history.TaskHub]api.HubCount, error) {
 	var mu sync.Mutex
-	total := make(map[history.TaskHub]leader.HubCount)
+	total := make(map[history.TaskHub]api.HubCount)
 	err := InParallel(len(l.Partitions), func(i int) error {
-		req := leader.HubCountsRequest{Partition: l.Partitions[i].ID, Hub: hub}
+		req := api.HubCountsRequest{Partition: l.Partitions[i].ID, Hub: hub}
 		counts, err := HubCounts.Read(ctx, r, req)
 		if err != nil {
 			return fmt.Errorf("count the orchestrations of partition %d: %w", req.Partition, err)
@@ -48,7 +49,7 @@ func (r *Router) CountHubs(ctx context.Context, l *layout.Layout, hub history.Ta
 		defer mu.Unlock()
 		for name, c := range counts {
 			t := total[name]
-			total[name] = leader.HubCount{Open: t.Open + c.Open, Ended: t.Ended + c.Ended, Bytes: t.Bytes + c.Bytes}
+			total[name] = api.HubCount{Open: t.Open + c.Open, Ended: t.Ended + c.Ended, Bytes: t.Bytes + c.Bytes}
 		}
 		return nil
 	})

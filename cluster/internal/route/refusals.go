@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -33,7 +33,7 @@ type refusalPeriod struct {
 
 // Note counts an error if it is a refusal under load.
 func (r *Refusals) Note(hub history.TaskHub, err error) {
-	if !errors.Is(err, leader.ErrOverloaded) {
+	if !errors.Is(err, api.ErrOverloaded) {
 		return
 	}
 	r.mu.Lock()
@@ -48,7 +48,7 @@ func (r *Refusals) Note(hub history.TaskHub, err error) {
 		return
 	}
 	one := local.Refused{Count: 1}
-	if overload, ok := errors.AsType[*leader.OverloadError](err); ok {
+	if overload, ok := errors.AsType[*api.OverloadError](err); ok {
 		one.Reason = overload.Reason
 	}
 	byHub[hub] = refused.Add(one)
@@ -80,8 +80,8 @@ func (r *Refusals) Recent() map[history.TaskHub]local.Refused {
 // withRetryAfter completes the refusal of a leader that says neither why nor for how long. The request must be one
 // that a leader refuses as a whole.
 func withRetryAfter(err error) error {
-	if _, complete := errors.AsType[*leader.OverloadError](err); complete || !errors.Is(err, leader.ErrOverloaded) {
+	if _, complete := errors.AsType[*api.OverloadError](err); complete || !errors.Is(err, api.ErrOverloaded) {
 		return err
 	}
-	return &leader.OverloadError{Reason: "too much work waits", RetryAfter: time.Second}
+	return &api.OverloadError{Reason: "too much work waits", RetryAfter: time.Second}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -12,274 +13,274 @@ import (
 
 // The requests about one instance or entity. Nodes of two releases talk to each other, so a method never changes.
 var (
-	Start = declare(request[leader.StartRequest, leader.StartAnswer]{
+	Start = declare(request[api.StartRequest, api.StartAnswer]{
 		method:   "instance/start",
-		instance: func(q leader.StartRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.StartRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.StartRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.StartRequest) *api.RequestIdentity { return &q.Identity },
 		call:     (*leader.Leader).Start,
 
 		refusedWhole: true,
-		refusedAs: func(q leader.StartRequest) string {
+		refusedAs: func(q api.StartRequest) string {
 			if q.ScheduledStart.After(time.Now()) { // a backlog does not refuse it
 				return ""
 			}
 			return q.Name
 		},
 	})
-	Execute = declare(request[leader.StartRequest, leader.Instance]{
+	Execute = declare(request[api.StartRequest, api.Instance]{
 		method:   "instance/execute",
-		instance: func(q leader.StartRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.StartRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.StartRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.StartRequest) *api.RequestIdentity { return &q.Identity },
 		call:     (*leader.Leader).Execute,
 	})
-	Send = declare(request[leader.SendRequest, leader.SendAnswer]{
+	Send = declare(request[api.SendRequest, api.SendAnswer]{
 		method:   "instance/send",
-		instance: func(q leader.SendRequest) leader.InstanceRef { return q.Start.Instance },
-		identity: func(q *leader.SendRequest) *leader.RequestIdentity { return &q.Start.Identity },
+		instance: func(q api.SendRequest) api.InstanceRef { return q.Start.Instance },
+		identity: func(q *api.SendRequest) *api.RequestIdentity { return &q.Start.Identity },
 		call:     (*leader.Leader).Send,
 	})
 	// SendUpdate must come with an identity, like Call.
-	SendUpdate = declare(request[leader.SendRequest, leader.SendAnswer]{
+	SendUpdate = declare(request[api.SendRequest, api.SendAnswer]{
 		method:   "instance/send-update",
-		instance: func(q leader.SendRequest) leader.InstanceRef { return q.Start.Instance },
+		instance: func(q api.SendRequest) api.InstanceRef { return q.Start.Instance },
 		call:     (*leader.Leader).Send,
 	})
-	Terminate = declare(request[leader.TerminateRequest, struct{}]{
+	Terminate = declare(request[api.TerminateRequest, struct{}]{
 		method:   "instance/terminate",
-		instance: func(q leader.TerminateRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.TerminateRequest) *leader.RequestIdentity { return &q.Identity },
-		call: noAnswer(func(l *leader.Leader, ctx context.Context, q leader.TerminateRequest) error {
+		instance: func(q api.TerminateRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.TerminateRequest) *api.RequestIdentity { return &q.Identity },
+		call: noAnswer(func(l *leader.Leader, ctx context.Context, q api.TerminateRequest) error {
 			_, err := l.Terminate(ctx, q)
 			return err
 		}),
 	})
-	TerminateRun = declare(request[leader.TerminateRequest, leader.Run]{
+	TerminateRun = declare(request[api.TerminateRequest, api.Run]{
 		method:   "instance/terminate-run",
-		instance: func(q leader.TerminateRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.TerminateRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.TerminateRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.TerminateRequest) *api.RequestIdentity { return &q.Identity },
 		call:     (*leader.Leader).Terminate,
 	})
-	Raise = declare(request[leader.RaiseRequest, struct{}]{
+	Raise = declare(request[api.RaiseRequest, struct{}]{
 		method:   "instance/raise",
-		instance: func(q leader.RaiseRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.RaiseRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.RaiseRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.RaiseRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Raise),
 	})
-	Status = declare(request[leader.StatusRequest, leader.Instance]{
+	Status = declare(request[api.StatusRequest, api.Instance]{
 		method:   "instance/status",
-		instance: func(q leader.StatusRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.StatusRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Status,
 	})
-	Wait = declare(request[leader.WaitRequest, leader.Instance]{
+	Wait = declare(request[api.WaitRequest, api.Instance]{
 		method:   "instance/wait",
-		instance: func(q leader.WaitRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.WaitRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Wait,
 	})
-	History = declare(request[leader.HistoryRequest, leader.HistoryPage]{
+	History = declare(request[api.HistoryRequest, api.HistoryPage]{
 		method:   "instance/history",
-		instance: func(q leader.HistoryRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.HistoryRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).History,
 	})
-	Cancel = declare(request[leader.CancelRequest, struct{}]{
+	Cancel = declare(request[api.CancelRequest, struct{}]{
 		method:   "instance/cancel",
-		instance: func(q leader.CancelRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.CancelRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.CancelRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.CancelRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Cancel),
 	})
-	Watch = declare(request[leader.WatchRequest, leader.WatchAnswer]{
+	Watch = declare(request[api.WatchRequest, api.WatchAnswer]{
 		method:   "instance/watch",
-		instance: func(q leader.WatchRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.WatchRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Watch,
 	})
-	Update = declare(request[leader.UpdateRequest, leader.UpdateReply]{
+	Update = declare(request[api.UpdateRequest, api.UpdateReply]{
 		method:   "instance/update",
-		instance: func(q leader.UpdateRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.UpdateRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Update,
 	})
-	Query = declare(request[leader.QueryRequest, leader.QueryAnswer]{
+	Query = declare(request[api.QueryRequest, api.QueryAnswer]{
 		method:   "instance/query",
-		instance: func(q leader.QueryRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.QueryRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Query,
 	})
-	Signal = declare(request[leader.SignalRequest, struct{}]{
+	Signal = declare(request[api.SignalRequest, struct{}]{
 		method:   "entity/signal",
-		instance: func(q leader.SignalRequest) leader.InstanceRef { return q.Entity },
-		identity: func(q *leader.SignalRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.SignalRequest) api.InstanceRef { return q.Entity },
+		identity: func(q *api.SignalRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Signal),
 
 		refusedWhole: true,
 	})
 	// Call must come with an identity: [Request.Await] would give each repetition a new one.
-	Call = declare(request[leader.CallRequest, history.OperationResult]{
+	Call = declare(request[api.CallRequest, history.OperationResult]{
 		method:   "entity/call",
-		instance: func(q leader.CallRequest) leader.InstanceRef { return q.Entity },
+		instance: func(q api.CallRequest) api.InstanceRef { return q.Entity },
 		call:     (*leader.Leader).Call,
 	})
-	Dismiss = declare(request[leader.DismissRequest, struct{}]{
+	Dismiss = declare(request[api.DismissRequest, struct{}]{
 		method:   "entity/dismiss",
-		instance: func(q leader.DismissRequest) leader.InstanceRef { return q.Entity },
+		instance: func(q api.DismissRequest) api.InstanceRef { return q.Entity },
 		call:     noAnswer((*leader.Leader).DismissFailedSignals),
 	})
-	Entity = declare(request[leader.EntityStatusRequest, leader.Entity]{
+	Entity = declare(request[api.EntityStatusRequest, api.Entity]{
 		method:   "entity/status",
-		instance: func(q leader.EntityStatusRequest) leader.InstanceRef { return q.Entity },
+		instance: func(q api.EntityStatusRequest) api.InstanceRef { return q.Entity },
 		call:     (*leader.Leader).Entity,
 	})
-	Complete = declare(request[leader.CompleteRequest, struct{}]{
+	Complete = declare(request[api.CompleteRequest, struct{}]{
 		method:   "activity/complete",
-		instance: func(q leader.CompleteRequest) leader.InstanceRef { return tokenRef(q.Token) },
-		identity: func(q *leader.CompleteRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.CompleteRequest) api.InstanceRef { return tokenRef(q.Token) },
+		identity: func(q *api.CompleteRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).CompleteByToken),
 	})
-	Heartbeat = declare(request[leader.HeartbeatRequest, struct{}]{
+	Heartbeat = declare(request[api.HeartbeatRequest, struct{}]{
 		method:   "activity/heartbeat",
-		instance: func(q leader.HeartbeatRequest) leader.InstanceRef { return tokenRef(q.Token) },
+		instance: func(q api.HeartbeatRequest) api.InstanceRef { return tokenRef(q.Token) },
 		call:     noAnswer((*leader.Leader).HeartbeatByToken),
 	})
-	Write = declare(request[leader.WriteRequest, struct{}]{
+	Write = declare(request[api.WriteRequest, struct{}]{
 		method:   "activity/write",
-		instance: func(q leader.WriteRequest) leader.InstanceRef { return tokenRef(q.Token) },
+		instance: func(q api.WriteRequest) api.InstanceRef { return tokenRef(q.Token) },
 		call:     noAnswer((*leader.Leader).WriteByToken),
 	})
-	Suspend = declare(request[leader.SuspendRequest, struct{}]{
+	Suspend = declare(request[api.SuspendRequest, struct{}]{
 		method:   "instance/suspend",
-		instance: func(q leader.SuspendRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.SuspendRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.SuspendRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.SuspendRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Suspend),
 	})
-	Resume = declare(request[leader.ResumeRequest, struct{}]{
+	Resume = declare(request[api.ResumeRequest, struct{}]{
 		method:   "instance/resume",
-		instance: func(q leader.ResumeRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.ResumeRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.ResumeRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.ResumeRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Resume),
 	})
-	Origin = declare(request[leader.OriginRequest, leader.StartRequest]{
+	Origin = declare(request[api.OriginRequest, api.StartRequest]{
 		method:   "instance/origin",
-		instance: func(q leader.OriginRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.OriginRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Origin,
 	})
-	Rewind = declare(request[leader.RewindRequest, struct{}]{
+	Rewind = declare(request[api.RewindRequest, struct{}]{
 		method:   "instance/rewind",
-		instance: func(q leader.RewindRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.RewindRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.RewindRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.RewindRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Rewind),
 	})
-	Purge = declare(request[leader.PurgeRequest, int64]{
+	Purge = declare(request[api.PurgeRequest, int64]{
 		method:   "instance/purge",
-		instance: func(q leader.PurgeRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.PurgeRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.PurgeRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.PurgeRequest) *api.RequestIdentity { return &q.Identity },
 		call:     (*leader.Leader).Purge,
 	})
-	Fork = declare(request[leader.ForkRequest, leader.StartAnswer]{
+	Fork = declare(request[api.ForkRequest, api.StartAnswer]{
 		method:   "instance/fork",
-		instance: func(q leader.ForkRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.ForkRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.ForkRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.ForkRequest) *api.RequestIdentity { return &q.Identity },
 		call:     (*leader.Leader).Fork,
 
 		refusedWhole: true,
 	})
-	Forecast = declare(request[leader.ForecastRequest, leader.Forecast]{
+	Forecast = declare(request[api.ForecastRequest, api.Forecast]{
 		method:   "instance/forecast",
-		instance: func(q leader.ForecastRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.ForecastRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Forecast,
 	})
-	Timeline = declare(request[leader.TimelineRequest, timeline.Timeline]{
+	Timeline = declare(request[api.TimelineRequest, timeline.Timeline]{
 		method:   "instance/timeline",
-		instance: func(q leader.TimelineRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.TimelineRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Timeline,
 	})
-	Lines = declare(request[leader.LinesRequest, timeline.Lines]{
+	Lines = declare(request[api.LinesRequest, timeline.Lines]{
 		method:   "instance/lines",
-		instance: func(q leader.LinesRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.LinesRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).HistoryLines,
 	})
-	SentStarts = declare(request[leader.SentStartsRequest, leader.SentStartsAnswer]{
+	SentStarts = declare(request[api.SentStartsRequest, api.SentStartsAnswer]{
 		method:   "instance/sent-starts",
-		instance: func(q leader.SentStartsRequest) leader.InstanceRef { return q.Instance },
+		instance: func(q api.SentStartsRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).SentStarts,
 	})
-	EntityDetail = declare(request[leader.InstanceRef, history.EntityDetail]{
+	EntityDetail = declare(request[api.InstanceRef, history.EntityDetail]{
 		method:   "entity/detail",
-		instance: func(ref leader.InstanceRef) leader.InstanceRef { return ref },
+		instance: func(ref api.InstanceRef) api.InstanceRef { return ref },
 		call:     (*leader.Leader).DescribeEntity,
 	})
-	RetryNow = declare(request[leader.RetryNowRequest, struct{}]{
+	RetryNow = declare(request[api.RetryNowRequest, struct{}]{
 		method:   "activity/retry",
-		instance: func(q leader.RetryNowRequest) leader.InstanceRef { return q.Activity.Instance },
-		identity: func(q *leader.RetryNowRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.RetryNowRequest) api.InstanceRef { return q.Activity.Instance },
+		identity: func(q *api.RetryNowRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).RetryNow),
 	})
-	LetFail = declare(request[leader.LetFailRequest, struct{}]{
+	LetFail = declare(request[api.LetFailRequest, struct{}]{
 		method:   "instance/let-fail",
-		instance: func(q leader.LetFailRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.LetFailRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.LetFailRequest) api.InstanceRef { return q.Instance },
+		identity: func(q *api.LetFailRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).LetFail),
 	})
-	Resolve = declare(request[leader.ResolveRequest, struct{}]{
+	Resolve = declare(request[api.ResolveRequest, struct{}]{
 		method:   "activity/resolve",
-		instance: func(q leader.ResolveRequest) leader.InstanceRef { return q.Activity.Instance },
-		identity: func(q *leader.ResolveRequest) *leader.RequestIdentity { return &q.Identity },
+		instance: func(q api.ResolveRequest) api.InstanceRef { return q.Activity.Instance },
+		identity: func(q *api.ResolveRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Resolve),
 	})
 )
 
 // The requests about a whole partition.
 var (
-	Instances = declareReading(reading[leader.InstancesRequest, leader.InstancesPage]{
+	Instances = declareReading(reading[api.InstancesRequest, api.InstancesPage]{
 		method:    "instance/list",
-		partition: func(q leader.InstancesRequest) uint32 { return q.Partition },
+		partition: func(q api.InstancesRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).Instances,
 	})
-	Count = declareReading(reading[leader.CountRequest, leader.CountAnswer]{
+	Count = declareReading(reading[api.CountRequest, api.CountAnswer]{
 		method:    "instance/count",
-		partition: func(q leader.CountRequest) uint32 { return q.Partition },
+		partition: func(q api.CountRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).CountInstances,
 	})
-	Ended = declareReading(reading[leader.EndedRequest, leader.EndedPage]{
+	Ended = declareReading(reading[api.EndedRequest, api.EndedPage]{
 		method:    "instance/ended",
-		partition: func(q leader.EndedRequest) uint32 { return q.Partition },
+		partition: func(q api.EndedRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).EndedInstances,
 	})
-	Entities = declareReading(reading[leader.EntitiesRequest, leader.EntitiesPage]{
+	Entities = declareReading(reading[api.EntitiesRequest, api.EntitiesPage]{
 		method:    "entity/list",
-		partition: func(q leader.EntitiesRequest) uint32 { return q.Partition },
+		partition: func(q api.EntitiesRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).Entities,
 	})
-	FailedSignals = declareReading(reading[leader.FailedSignalsRequest, leader.FailedSignalsPage]{
+	FailedSignals = declareReading(reading[api.FailedSignalsRequest, api.FailedSignalsPage]{
 		method:    "entity/failed-signals",
-		partition: func(q leader.FailedSignalsRequest) uint32 { return q.Partition },
+		partition: func(q api.FailedSignalsRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).FailedSignals,
 	})
-	Findings = declareReading(reading[leader.SampleRequest, partition.Findings]{
+	Findings = declareReading(reading[api.SampleRequest, partition.Findings]{
 		method:    "instance/findings",
-		partition: func(q leader.SampleRequest) uint32 { return q.Partition },
+		partition: func(q api.SampleRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).Findings,
 	})
-	CodeInUse = declareReading(reading[leader.SampleRequest, leader.CodeAnswer]{
+	CodeInUse = declareReading(reading[api.SampleRequest, api.CodeAnswer]{
 		method:    "instance/code-in-use",
-		partition: func(q leader.SampleRequest) uint32 { return q.Partition },
+		partition: func(q api.SampleRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).CodeInUse,
 	})
-	ReleaseRuns = declareReading(reading[leader.ReleasesRequest, partition.ReleaseRuns]{
+	ReleaseRuns = declareReading(reading[api.ReleasesRequest, partition.ReleaseRuns]{
 		method:    "instance/release-runs",
-		partition: func(q leader.ReleasesRequest) uint32 { return q.Sample.Partition },
+		partition: func(q api.ReleasesRequest) uint32 { return q.Sample.Partition },
 		call:      (*leader.Leader).ReleaseRuns,
 	})
-	HubCounts = declareReading(reading[leader.HubCountsRequest, map[history.TaskHub]leader.HubCount]{
+	HubCounts = declareReading(reading[api.HubCountsRequest, map[history.TaskHub]api.HubCount]{
 		method:    "hub/count",
-		partition: func(q leader.HubCountsRequest) uint32 { return q.Partition },
+		partition: func(q api.HubCountsRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).HubCounts,
 	})
 	// FollowFreeze changes a partition, but may be repeated like a read.
-	FollowFreeze = declareReading(reading[leader.FreezeRequest, leader.FreezeAnswer]{
+	FollowFreeze = declareReading(reading[api.FreezeRequest, api.FreezeAnswer]{
 		method:    "partition/freeze",
-		partition: func(q leader.FreezeRequest) uint32 { return q.Partition },
+		partition: func(q api.FreezeRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).FollowFreeze,
 	})
 	// EmptySome changes a partition, but may be repeated like a read.
-	EmptySome = declareReading(reading[leader.EmptyRequest, int64]{
+	EmptySome = declareReading(reading[api.EmptyRequest, int64]{
 		method:    "hub/empty",
-		partition: func(q leader.EmptyRequest) uint32 { return q.Partition },
+		partition: func(q api.EmptyRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).EmptySome,
 	})
 )
@@ -289,6 +290,6 @@ func noAnswer[Q any](call func(*leader.Leader, context.Context, Q) error) func(*
 	return func(l *leader.Leader, ctx context.Context, q Q) (struct{}, error) { return struct{}{}, call(l, ctx, q) }
 }
 
-func tokenRef(t history.AttemptToken) leader.InstanceRef {
-	return leader.InstanceRef{Hub: t.Hub, ID: t.Instance}
+func tokenRef(t history.AttemptToken) api.InstanceRef {
+	return api.InstanceRef{Hub: t.Hub, ID: t.Instance}
 }

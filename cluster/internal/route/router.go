@@ -67,7 +67,7 @@ func NewRouter(ctx context.Context, self peer.NodeID, endpoint *rpc.Endpoint, la
 }
 
 // PartitionOf returns the partition of an instance; false until the layout is known.
-func (r *Router) PartitionOf(ref leader.InstanceRef) (uint32, bool) {
+func (r *Router) PartitionOf(ref api.InstanceRef) (uint32, bool) {
 	p := r.layouts.PartitionOf(history.SlotOf(ref.Hub, ref.ID))
 	return p, p != 0
 }
@@ -170,8 +170,8 @@ func (r *Router) NotHere(p uint32) error {
 // Do brings a request for a partition to its leader. It calls here if the leader is on
 // this node, and there with the node to forward to otherwise. It tries until ctx is done, also
 // after a try whose outcome is unknown, so the request must be safe to repeat.
-// [leader.ErrRequestExpired] carries the partition's clock only if certainly no try was executed, and only
-// then an error is a [leader.OverloadError]. A refusal under load is not repeated.
+// [api.ErrRequestExpired] carries the partition's clock only if certainly no try was executed, and only
+// then an error is a [api.OverloadError]. A refusal under load is not repeated.
 func (r *Router) Do(ctx context.Context, find func() (uint32, bool),
 	here func(context.Context, *leader.Leader) error, there func(context.Context, peer.NodeID) error) error {
 	wait := FirstRetry
@@ -186,9 +186,9 @@ func (r *Router) Do(ctx context.Context, find func() (uint32, bool),
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, leader.ErrRequestExpired) && (unsure || time.Since(began) > leader.AnswerGrace):
-			return leader.ErrRequestExpired // without the clock, so that the caller does not send it with a new time
-		case unsure && errors.Is(err, leader.ErrOverloaded):
+		case errors.Is(err, api.ErrRequestExpired) && (unsure || time.Since(began) > api.AnswerGrace):
+			return api.ErrRequestExpired // without the clock, so that the caller does not send it with a new time
+		case unsure && errors.Is(err, api.ErrOverloaded):
 			return rpc.AfterUnknownOutcome(err)
 		case ctx.Err() != nil:
 			return fmt.Errorf("%w: %w", ctx.Err(), err)

@@ -8,17 +8,17 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestRefusalAsTooOld: a node passes the partition's clock on only where none of
 // its own tries can have been executed.
 func TestRefusalAsTooOld(t *testing.T) {
-	expired := &leader.ExpiredError{Clock: time.Unix(5, 0)}
+	expired := &api.ExpiredError{Clock: time.Unix(5, 0)}
 	for _, c := range []struct {
 		name  string
 		tries []error
@@ -28,8 +28,8 @@ func TestRefusalAsTooOld(t *testing.T) {
 		{"after others that do not lead", []error{rpc.ErrNotHere, &rpc.RedirectError{To: "c"}, expired}, true},
 		{"after one that is busy", []error{fmt.Errorf("ask b: %w", peer.ErrBusy), expired}, true},
 		{"after a lost connection", []error{fmt.Errorf("ask b: %w", peer.ErrUnreachable), rpc.ErrNotHere, expired}, false},
-		{"after a lost leader", []error{leader.ErrNotLeading, expired}, false},
-		{"by another node that is not sure", []error{leader.ErrRequestExpired}, false},
+		{"after a lost leader", []error{api.ErrNotLeading, expired}, false},
+		{"by another node that is not sure", []error{api.ErrRequestExpired}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := testRouter(t, map[uint32]peer.NodeID{})
@@ -42,7 +42,7 @@ func TestRefusalAsTooOld(t *testing.T) {
 				}
 				return err
 			})
-			if sure := errors.As(err, new(*leader.ExpiredError)); sure != c.sure || !errors.Is(err, leader.ErrRequestExpired) {
+			if sure := errors.As(err, new(*api.ExpiredError)); sure != c.sure || !errors.Is(err, api.ErrRequestExpired) {
 				t.Errorf("%s: %v, with the clock: %v", c.name, err, sure)
 			}
 		})
@@ -51,10 +51,10 @@ func TestRefusalAsTooOld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := testRouter(t, map[uint32]peer.NodeID{1: "b"})
 		err := r.Do(t.Context(), func() (uint32, bool) { return 1, true }, nil, func(context.Context, peer.NodeID) error {
-			time.Sleep(leader.AnswerGrace + 1)
+			time.Sleep(api.AnswerGrace + 1)
 			return expired
 		})
-		if errors.As(err, new(*leader.ExpiredError)) || !errors.Is(err, leader.ErrRequestExpired) {
+		if errors.As(err, new(*api.ExpiredError)) || !errors.Is(err, api.ErrRequestExpired) {
 			t.Errorf("after a long time: %v", err)
 		}
 	})

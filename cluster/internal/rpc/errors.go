@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Errors about where a request arrived. Nothing was done where they are returned, except
@@ -41,7 +41,7 @@ func NothingDone(err error) bool {
 
 // Retryable reports whether another try, maybe on another node, may succeed.
 func Retryable(err error) bool {
-	return NothingDone(err) || errors.Is(err, leader.ErrNotLeading) || errors.Is(err, peer.ErrUnreachable) ||
+	return NothingDone(err) || errors.Is(err, api.ErrNotLeading) || errors.Is(err, peer.ErrUnreachable) ||
 		errors.Is(err, peer.ErrNoHandler)
 }
 
@@ -62,19 +62,19 @@ var codes = []struct {
 	code Code
 	err  error
 }{
-	{2, leader.ErrNotLeading},
-	{3, leader.ErrExists},
-	{143, leader.ErrRetired}, // before ErrNotFound, which it also is
-	{4, leader.ErrNotFound},
-	{5, leader.ErrRequestExpired},
-	{6, leader.ErrOverloaded},
-	{7, leader.ErrTooLarge},
-	{8, leader.ErrInvalid},
-	{62, leader.ErrPanicked}, // these two before ErrNoLocal, which they also are
-	{63, leader.ErrCodec},
-	{21, leader.ErrNoLocal}, // before ErrUnbound, which it also is
-	{9, leader.ErrUnbound},
-	{10, leader.ErrStale},
+	{2, api.ErrNotLeading},
+	{3, api.ErrExists},
+	{143, api.ErrRetired}, // before ErrNotFound, which it also is
+	{4, api.ErrNotFound},
+	{5, api.ErrRequestExpired},
+	{6, api.ErrOverloaded},
+	{7, api.ErrTooLarge},
+	{8, api.ErrInvalid},
+	{62, contract.ErrPanicked}, // these two before ErrNoLocal, which they also are
+	{63, contract.ErrCodec},
+	{21, contract.ErrNoLocal}, // before ErrUnbound, which it also is
+	{9, contract.ErrUnbound},
+	{10, api.ErrStale},
 	{11, ErrNotHere},
 	{12, ErrUnavailable},
 	{13, layout.ErrOtherCluster},
@@ -84,28 +84,28 @@ var codes = []struct {
 	{17, layout.ErrNewerFormat},
 	{105, ErrWorkerDied}, // before ErrUnreachable, which it also is
 	{18, peer.ErrUnreachable},
-	{19, leader.ErrFull},
-	{20, leader.ErrNoHandler},
-	{22, leader.ErrReplaced},
-	{23, leader.ErrEnded},
-	{30, leader.ErrNoSpace},
+	{19, api.ErrFull},
+	{20, contract.ErrNoHandler},
+	{22, api.ErrReplaced},
+	{23, api.ErrEnded},
+	{30, api.ErrNoSpace},
 	{31, ErrCutGone},
-	{36, leader.ErrNotEnded},
-	{40, leader.ErrNotRewindable},
-	{41, leader.ErrNotForkable},
-	{60, leader.ErrEndsProcess},
-	{61, leader.ErrSuspect},
-	{82, leader.ErrPaused},
-	{90, leader.ErrNoMemory},
-	{115, leader.ErrQueueFull},
-	{116, leader.ErrNoQueue},
-	{120, leader.ErrCursor},
-	{121, leader.ErrFrozen},
-	{122, leader.ErrIndex},
-	{140, leader.ErrOtherOrchestrator},
-	{141, leader.ErrOtherInput},
-	{142, leader.ErrAlreadyRan},
-	{150, leader.ErrSuspendedAbove},
+	{36, api.ErrNotEnded},
+	{40, api.ErrNotRewindable},
+	{41, api.ErrNotForkable},
+	{60, contract.ErrEndsProcess},
+	{61, contract.ErrSuspect},
+	{82, api.ErrPaused},
+	{90, contract.ErrNoMemory},
+	{115, api.ErrQueueFull},
+	{116, api.ErrNoQueue},
+	{120, api.ErrCursor},
+	{121, api.ErrFrozen},
+	{122, api.ErrIndex},
+	{140, api.ErrOtherOrchestrator},
+	{141, api.ErrOtherInput},
+	{142, api.ErrAlreadyRan},
+	{150, api.ErrSuspendedAbove},
 	{151, api.ErrRefused},
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Errors keep their identity and their text on the way to another node.
@@ -27,9 +26,9 @@ func TestCodes(t *testing.T) {
 	if _, err := DecodeAnswer(EncodeAnswer(nil, &RedirectError{"b"})); !errors.As(err, &redirect) || redirect.To != "b" || !errors.Is(err, ErrNotHere) {
 		t.Errorf("redirect came back as %v", err)
 	}
-	var expired *leader.ExpiredError
+	var expired *api.ExpiredError
 	clock := time.Unix(1, 2).UTC()
-	if _, err := DecodeAnswer(EncodeAnswer(nil, fmt.Errorf("x: %w", &leader.ExpiredError{Clock: clock}))); !errors.As(err, &expired) || !expired.Clock.Equal(clock) || !errors.Is(err, leader.ErrRequestExpired) {
+	if _, err := DecodeAnswer(EncodeAnswer(nil, fmt.Errorf("x: %w", &api.ExpiredError{Clock: clock}))); !errors.As(err, &expired) || !expired.Clock.Equal(clock) || !errors.Is(err, api.ErrRequestExpired) {
 		t.Errorf("a refusal as too old came back as %v", err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Endpoint calls other nodes and answers their calls. It is safe for concurrent use.
@@ -105,7 +105,7 @@ func (r *Endpoint) begin(key callKey, limit time.Duration) (context.Context, err
 		return nil, fmt.Errorf("%w: node is stopping", ErrNotHere)
 	}
 	if len(r.running) >= maxCalls {
-		return nil, fmt.Errorf("%w: too many calls run", leader.ErrOverloaded)
+		return nil, fmt.Errorf("%w: too many calls run", api.ErrOverloaded)
 	}
 	if r.running[key] != nil {
 		return nil, errDoubled
@@ -215,23 +215,23 @@ func EncodeAnswer(body []byte, err error) []byte {
 	if errors.As(err, &redirect) {
 		return append([]byte{version, byte(codeRedirect)}, redirect.To...)
 	}
-	var expired *leader.ExpiredError
+	var expired *api.ExpiredError
 	if errors.As(err, &expired) {
 		return binary.BigEndian.AppendUint64([]byte{version, byte(codeExpired)}, uint64(expired.Clock.UnixNano()))
 	}
-	var limit *leader.LimitError
+	var limit *api.LimitError
 	if errors.As(err, &limit) {
 		b := binary.BigEndian.AppendUint64([]byte{version, byte(codeLimited)}, uint64(limit.RetryAfter))
 		return append(b, limit.Limit...)
 	}
-	if overload, ok := errors.AsType[*leader.OverloadError](err); ok {
+	if overload, ok := errors.AsType[*api.OverloadError](err); ok {
 		return append([]byte{version, byte(CodeOf(overload))}, overloadText(overload)...)
 	}
 	return append([]byte{version, byte(CodeOf(err))}, err.Error()...)
 }
 
 // Codes of errors that carry data instead of a text: a [RedirectError] the node's name, a
-// [leader.ExpiredError] the partition's clock, in nanoseconds since 1970, and a [leader.LimitError]
+// [api.ExpiredError] the partition's clock, in nanoseconds since 1970, and a [api.LimitError]
 // when to try again, in nanoseconds, and the limit.
 const (
 	codeRedirect Code = 255
@@ -252,15 +252,15 @@ func DecodeAnswer(b []byte) ([]byte, error) {
 		return nil, &RedirectError{peer.NodeID(body)}
 	case codeExpired:
 		if len(body) != 8 {
-			return nil, leader.ErrRequestExpired
+			return nil, api.ErrRequestExpired
 		}
-		return nil, &leader.ExpiredError{Clock: time.Unix(0, int64(binary.BigEndian.Uint64(body))).UTC()}
+		return nil, &api.ExpiredError{Clock: time.Unix(0, int64(binary.BigEndian.Uint64(body))).UTC()}
 	case codeLimited:
 		if len(body) < 8 {
-			return nil, leader.ErrHubLimit
+			return nil, api.ErrHubLimit
 		}
-		return nil, &leader.LimitError{RetryAfter: time.Duration(binary.BigEndian.Uint64(body)), Limit: string(body[8:])}
-	case CodeOf(leader.ErrOverloaded):
+		return nil, &api.LimitError{RetryAfter: time.Duration(binary.BigEndian.Uint64(body)), Limit: string(body[8:])}
+	case CodeOf(api.ErrOverloaded):
 		if overload := overloadFromText(string(body)); overload != nil {
 			return nil, overload
 		}

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -26,7 +26,7 @@ type Reopening struct {
 	runs  Runs
 	name  string
 	after *history.InstanceID // see [schedule.Command].After
-	as    leader.InstanceRef
+	as    api.InstanceRef
 }
 
 // OverlapError marks the error of a request that was refused only because another run is open. Jobs then wait.
@@ -36,19 +36,19 @@ func (e *OverlapError) Unwrap() error { return e.error }
 
 // Check looks at the schedule of an instance that is to run again under the ID as. It changes nothing.
 // avoidRepeats is for a run that keeps what it has read, such as the last result, unless the operator allows repeats.
-func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.InstanceID, avoidRepeats bool) (Reopening, error) {
+func (rs Runs) Check(ctx context.Context, in api.Instance, as history.InstanceID, avoidRepeats bool) (Reopening, error) {
 	name, ok := scheduleOf(in)
 	if !ok {
 		return Reopening{}, nil
 	}
 	s, err := rs.settled(ctx, in.Ref.Hub, name, as)
 	switch {
-	case errors.Is(err, leader.ErrNotFound):
+	case errors.Is(err, api.ErrNotFound):
 		return Reopening{}, nil
 	case err != nil:
 		return Reopening{}, fmt.Errorf("read its schedule %q: %w", name, err)
 	}
-	r, at := Reopening{runs: rs, name: name, as: leader.InstanceRef{Hub: in.Ref.Hub, ID: as}}, schedule.TimeOf(in.Ref.ID, in.Tags)
+	r, at := Reopening{runs: rs, name: name, as: api.InstanceRef{Hub: in.Ref.Hub, ID: as}}, schedule.TimeOf(in.Ref.ID, in.Tags)
 	if avoidRepeats && s.Spec.Overlap != schedule.Allow {
 		r.after = new(s.LastCompleted().Instance)
 	}
@@ -67,19 +67,19 @@ func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.Instanc
 }
 
 // TakesTurns reports whether an instance is a run of a schedule whose runs must not overlap.
-func (rs Runs) TakesTurns(ctx context.Context, in leader.Instance) (bool, error) {
+func (rs Runs) TakesTurns(ctx context.Context, in api.Instance) (bool, error) {
 	name, ok := scheduleOf(in)
 	if !ok {
 		return false, nil
 	}
 	s, err := rs.Read(ctx, in.Ref.Hub, name)
-	if errors.Is(err, leader.ErrNotFound) {
+	if errors.Is(err, api.ErrNotFound) {
 		return false, nil
 	}
 	return err == nil && s.Spec.Overlap != schedule.Allow, err
 }
 
-func scheduleOf(in leader.Instance) (string, bool) {
+func scheduleOf(in api.Instance) (string, bool) {
 	if in.Parent == nil {
 		return "", false
 	}
@@ -97,8 +97,8 @@ func (rs Runs) settled(ctx context.Context, hub history.TaskHub, name string, as
 		if !found || other.Reserved() || pause > patience {
 			return s, nil
 		}
-		switch in, err := rs.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: hub, ID: other.Instance}}); {
-		case errors.Is(err, leader.ErrNotFound), err == nil && !in.Status.Ended():
+		switch in, err := rs.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: hub, ID: other.Instance}}); {
+		case errors.Is(err, api.ErrNotFound), err == nil && !in.Status.Ended():
 			return s, nil
 		case err != nil:
 			return nil, err
@@ -115,7 +115,7 @@ func (r *Reopening) refuse(other history.InstanceID) {
 
 // Do calls send while the schedule starts no other run. It also calls it with a Refusal, which it may have set just
 // now: only the leader knows whether it has done an earlier copy of the request.
-func (r *Reopening) Do(ctx context.Context, who leader.RequestIdentity, send func() error) error {
+func (r *Reopening) Do(ctx context.Context, who api.RequestIdentity, send func() error) error {
 	if r.Scheduled == nil {
 		return send()
 	}
@@ -126,7 +126,7 @@ func (r *Reopening) Do(ctx context.Context, who leader.RequestIdentity, send fun
 	return err
 }
 
-func (r *Reopening) whileReserved(ctx context.Context, who leader.RequestIdentity, send func() error) error {
+func (r *Reopening) whileReserved(ctx context.Context, who api.RequestIdentity, send func() error) error {
 	if r.Refusal != "" {
 		return send()
 	}
@@ -150,7 +150,7 @@ func (r *Reopening) whileReserved(ctx context.Context, who leader.RequestIdentit
 }
 
 // unreserve ends a reservation that no run has used.
-func (r *Reopening) unreserve(ctx context.Context, who leader.RequestIdentity) {
+func (r *Reopening) unreserve(ctx context.Context, who api.RequestIdentity) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	open, err := r.isOpen(ctx)
@@ -163,18 +163,18 @@ func (r *Reopening) unreserve(ctx context.Context, who leader.RequestIdentity) {
 }
 
 func (r *Reopening) isOpen(ctx context.Context) (bool, error) {
-	in, err := r.runs.Status(ctx, leader.StatusRequest{Instance: r.as})
-	if errors.Is(err, leader.ErrNotFound) {
+	in, err := r.runs.Status(ctx, api.StatusRequest{Instance: r.as})
+	if errors.Is(err, api.ErrNotFound) {
 		return false, nil
 	}
 	return !in.Status.Ended(), err
 }
 
 // tell has an identity of its own, because each copy of the operator's request needs a reservation.
-func (r *Reopening) tell(ctx context.Context, who leader.RequestIdentity, action schedule.Action) (schedule.Answer, error) {
+func (r *Reopening) tell(ctx context.Context, who api.RequestIdentity, action schedule.Action) (schedule.Answer, error) {
 	c := schedule.Command{Action: action, After: r.after, Run: schedule.Run{Time: r.Scheduled.Time, Instance: r.as.ID}}
-	a, err := r.runs.Change(ctx, r.as.Hub, r.name, c, leader.RequestIdentity{ID: rand.Text(), Sent: time.Now(), ByActivity: who.ByActivity})
-	if errors.Is(err, leader.ErrNotFound) { // it was deleted meanwhile
+	a, err := r.runs.Change(ctx, r.as.Hub, r.name, c, api.RequestIdentity{ID: rand.Text(), Sent: time.Now(), ByActivity: who.ByActivity})
+	if errors.Is(err, api.ErrNotFound) { // it was deleted meanwhile
 		return schedule.Answer{}, nil
 	}
 	return a, err

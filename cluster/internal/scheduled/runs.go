@@ -7,17 +7,17 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// Runs is what this package needs of a node. Each call returns [leader.ErrNotFound] for what does not exist.
+// Runs is what this package needs of a node. Each call returns [api.ErrNotFound] for what does not exist.
 type Runs struct {
 	Read   func(context.Context, history.TaskHub, string) (*schedule.State, error)
-	Change func(context.Context, history.TaskHub, string, schedule.Command, leader.RequestIdentity) (schedule.Answer, error)
-	Status func(context.Context, leader.StatusRequest) (leader.Instance, error)
+	Change func(context.Context, history.TaskHub, string, schedule.Command, api.RequestIdentity) (schedule.Answer, error)
+	Status func(context.Context, api.StatusRequest) (api.Instance, error)
 	Log    *slog.Logger
 }
 
@@ -41,7 +41,7 @@ func (rs Runs) LastResults(ctx context.Context, hub history.TaskHub, due []contr
 	var failed error
 	for name, runs := range bySchedule {
 		s, err := rs.Read(brief, hub, name)
-		if errors.Is(err, leader.ErrNotFound) {
+		if errors.Is(err, api.ErrNotFound) {
 			continue
 		}
 		failed = cmp.Or(failed, err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/suspicion"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -186,7 +187,7 @@ func (w *Warden) Program(a suspicion.Attempt) string {
 
 // Dispatch implements [leader.Dispatcher]. Other attempts avoid the nodes that are closed for trials: those that run
 // at most once always do, and the rest while other nodes have room. None takes room that a suspect has claimed.
-func (w *Warden) Dispatch(task leader.ActivityTask) bool {
+func (w *Warden) Dispatch(task contract.ActivityTask) bool {
 	if task.TrialNode != "" {
 		task.Options = onlyOn(peer.NodeID(task.TrialNode), task.Options)
 		return w.Dispatcher.Dispatch(task)
@@ -207,7 +208,7 @@ func (w *Warden) Dispatch(task leader.ActivityTask) bool {
 }
 
 // dispatchAmong gives an attempt to one of some nodes that is not claimed, and reports whether one had room.
-func (w *Warden) dispatchAmong(nodes, claimed []peer.NodeID, task leader.ActivityTask) bool {
+func (w *Warden) dispatchAmong(nodes, claimed []peer.NodeID, task contract.ActivityTask) bool {
 	first, options := int(w.turn.Add(1)%1024), task.Options
 	for i := range nodes {
 		id := nodes[(first+i)%len(nodes)]

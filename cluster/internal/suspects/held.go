@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The leader of a held attempt ends its pause, and notices its end. For a held turn it only parks the instance, so the
@@ -81,22 +81,22 @@ func (t *TurnWarden) clearEnded() {
 		if s.Kind != turnKind || s.isName() {
 			continue
 		}
-		if _, _, ended, err := t.lookUp(ctx, leader.InstanceRef{Hub: s.Hub, ID: s.Instance}, ""); ended || errors.Is(err, leader.ErrNotFound) {
+		if _, _, ended, err := t.lookUp(ctx, api.InstanceRef{Hub: s.Hub, ID: s.Instance}, ""); ended || errors.Is(err, api.ErrNotFound) {
 			t.clearInstance(s)
 		}
 	}
 }
 
 // lookUp returns the subject of an instance, without its kind and program. parked says that it waits for a try.
-func (t *TurnWarden) lookUp(ctx context.Context, ref leader.InstanceRef, run leader.Run) (s subject, parked, ended bool, err error) {
+func (t *TurnWarden) lookUp(ctx context.Context, ref api.InstanceRef, run api.Run) (s subject, parked, ended bool, err error) {
 	s = subject{Hub: ref.Hub, Instance: ref.ID}
 	isHeld := func(c history.Cause) bool { return c.State == history.CodeEndsProcess }
 	if entity, _ := ref.ID.Entity(); ref.ID.IsEntity() {
-		e, err := t.Instances.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+		e, err := t.Instances.Entity(ctx, api.EntityStatusRequest{Entity: ref})
 		s.Name = "@" + entity
 		return s, slices.ContainsFunc(e.Causes, isHeld), err == nil && e.Backlog == 0, err
 	}
-	in, err := t.Instances.Status(ctx, leader.StatusRequest{Instance: ref, Run: run})
+	in, err := t.Instances.Status(ctx, api.StatusRequest{Instance: ref, Run: run})
 	s.Name, s.Version = in.Name, in.Version
 	return s, slices.ContainsFunc(in.Causes, isHeld), err == nil && in.Status.Ended(), err
 }
@@ -121,16 +121,16 @@ func (t *TurnWarden) holdsOf(of subject) []subject {
 	})
 }
 
-// errNotHeld is a [leader.ErrStale].
+// errNotHeld is a [api.ErrStale].
 var errNotHeld error = notHeldError{}
 
 type notHeldError struct{}
 
 func (notHeldError) Error() string { return "its code is not quarantined" }
-func (notHeldError) Unwrap() error { return leader.ErrStale }
+func (notHeldError) Unwrap() error { return api.ErrStale }
 
 // lookUpHeld returns the subject of an instance that is held, or whose query is; otherwise errNotHeld.
-func (t *TurnWarden) lookUpHeld(ctx context.Context, ref leader.InstanceRef, run leader.Run) (subject, error) {
+func (t *TurnWarden) lookUpHeld(ctx context.Context, ref api.InstanceRef, run api.Run) (subject, error) {
 	s, parked, _, err := t.lookUp(ctx, ref, run)
 	if err == nil && !parked && !slices.ContainsFunc(t.holdsOf(s), func(held subject) bool { return held.Kind == queryKind }) {
 		err = errNotHeld
@@ -139,8 +139,8 @@ func (t *TurnWarden) lookUpHeld(ctx context.Context, ref leader.InstanceRef, run
 }
 
 // Retry gives an orchestration or an entity a try, if it is held or its query is. The nodes learn of it in a moment.
-// The error is [leader.ErrStale] for any other instance.
-func (t *TurnWarden) Retry(ctx context.Context, ref leader.InstanceRef, run leader.Run) error {
+// The error is [api.ErrStale] for any other instance.
+func (t *TurnWarden) Retry(ctx context.Context, ref api.InstanceRef, run api.Run) error {
 	s, err := t.lookUpHeld(ctx, ref, run)
 	if err == nil {
 		t.retry(s)
@@ -149,7 +149,7 @@ func (t *TurnWarden) Retry(ctx context.Context, ref leader.InstanceRef, run lead
 }
 
 // PreviewRetry says what [TurnWarden.Retry] would do.
-func (t *TurnWarden) PreviewRetry(ctx context.Context, ref leader.InstanceRef) (history.Preview, error) {
+func (t *TurnWarden) PreviewRetry(ctx context.Context, ref api.InstanceRef) (history.Preview, error) {
 	s, err := t.lookUpHeld(ctx, ref, "")
 	switch {
 	case errors.Is(err, errNotHeld):
@@ -164,7 +164,7 @@ func (t *TurnWarden) PreviewRetry(ctx context.Context, ref leader.InstanceRef) (
 }
 
 // Resolved says that an operator has ended the next operation of an entity. The operations behind it get a try.
-func (t *TurnWarden) Resolved(entity leader.InstanceRef) {
+func (t *TurnWarden) Resolved(entity api.InstanceRef) {
 	name, _ := entity.ID.Entity()
 	t.retry(subject{Name: "@" + name, Hub: entity.Hub, Instance: entity.ID})
 }

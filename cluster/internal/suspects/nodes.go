@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // methodNews exchanges what two wardens know.
@@ -50,7 +50,7 @@ type news struct {
 	Stopping   bool
 	Closed     []closure
 	recordList // those that the receiver may lack
-	Passed     []leader.AttemptID
+	Passed     []contract.AttemptID
 	Claims     []toldClaim
 }
 
@@ -167,7 +167,7 @@ func (w *Warden) MayCrashNode(work history.Work) bool {
 }
 
 // Survey implements [leader.Dispatcher]. A new leader also needs to know whether a process has died.
-func (w *Warden) Survey(ctx context.Context, partition uint32, epoch uint64) []leader.AttemptID {
+func (w *Warden) Survey(ctx context.Context, partition uint32, epoch uint64) []contract.AttemptID {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, id := range w.cfg.Nodes() {
@@ -234,7 +234,7 @@ func (w *Warden) lacksNews(id peer.NodeID) bool {
 }
 
 // newsFor returns the news for a node. Its records are the changes of the table from one version to another.
-func (w *Warden) newsFor(id peer.NodeID, passed []leader.AttemptID) (n news, from, to uint64) {
+func (w *Warden) newsFor(id peer.NodeID, passed []contract.AttemptID) (n news, from, to uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	self, from := w.nodes[w.cfg.Self], w.node(id).has
@@ -257,7 +257,7 @@ func (w *Warden) newsFor(id peer.NodeID, passed []leader.AttemptID) (n news, fro
 
 // exchange sends news to a node, and takes its news. The next message makes up for one that is lost,
 // except for Passed. An attempt whose pass is lost only keeps its level.
-func (w *Warden) exchange(ctx context.Context, id peer.NodeID, passed []leader.AttemptID) {
+func (w *Warden) exchange(ctx context.Context, id peer.NodeID, passed []contract.AttemptID) {
 	if id == w.cfg.Self {
 		return
 	}
@@ -315,7 +315,7 @@ func (w *Warden) hear(from peer.NodeID, theirs news) {
 	w.clearAttempts(theirs.Passed)
 }
 
-func (w *Warden) clearAttempts(passed []leader.AttemptID) {
+func (w *Warden) clearAttempts(passed []contract.AttemptID) {
 	if len(passed) == 0 {
 		return
 	}

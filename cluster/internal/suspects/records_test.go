@@ -12,8 +12,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/cluster/internal/lastwords"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/suspicion"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The instances may have been purged, and the activity may never be called again.
@@ -126,7 +126,7 @@ func TestFilesOfRelease06Open(t *testing.T) {
 		}
 		culprit := turnOf("h", "culprit")
 		culprit.Execution = "e"
-		if _, err := m.run(culprit, false); !errors.Is(err, leader.ErrEndsProcess) || !strings.Contains(err.Error(), `operation "o"`) {
+		if _, err := m.run(culprit, false); !errors.Is(err, contract.ErrEndsProcess) || !strings.Contains(err.Error(), `operation "o"`) {
 			t.Errorf("the culprit: %v", err)
 		}
 		if stored, err := lastwords.Load(m.disk, activitiesFile); err != nil || string(stored) != names {

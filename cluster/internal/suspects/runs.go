@@ -6,9 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Host is the process that runs a turn. At most one field is set; the zero value is this process.
@@ -49,15 +50,15 @@ type Run struct {
 	Operation string              `json:",omitempty"` // the first one of an entity
 }
 
-func runOf(key leader.ExecutionKey, name, version string) Run {
+func runOf(key contract.ExecutionKey, name, version string) Run {
 	return Run{subject: subject{Kind: turnKind, Name: name, Version: version, Hub: key.Hub, Instance: key.Instance}, Execution: key.Execution}
 }
 
 // OfEpisode returns the run of an episode.
-func OfEpisode(req *leader.EpisodeRequest) Run { return runOf(req.Key, req.Name, req.Version) }
+func OfEpisode(req *contract.EpisodeRequest) Run { return runOf(req.Key, req.Name, req.Version) }
 
 // OfOperations returns the run of an entity's operations.
-func OfOperations(req *leader.EntityRequest) Run {
+func OfOperations(req *contract.EntityRequest) Run {
 	r := runOf(req.Key, "@"+req.Name, "")
 	if len(req.Operations) > 0 {
 		switch first := req.Operations[0].Body.(type) {
@@ -86,8 +87,8 @@ func (t *TurnWarden) Knows(h Host, r Run) bool {
 }
 
 // Episode calls run, which has a host run an episode, unless that may end the host's process. It may wait a moment for
-// other suspects. Errors: [leader.ErrEndsProcess], [leader.ErrSuspect], and those of run.
-func (t *TurnWarden) Episode(ctx context.Context, h Host, req *leader.EpisodeRequest, run func() (history.Episode, error)) (e history.Episode, err error) {
+// other suspects. Errors: [contract.ErrEndsProcess], [contract.ErrSuspect], and those of run.
+func (t *TurnWarden) Episode(ctx context.Context, h Host, req *contract.EpisodeRequest, run func() (history.Episode, error)) (e history.Episode, err error) {
 	err = t.guard(ctx, h, OfEpisode(req), func(bool) (partly bool, err error) {
 		e, err = run()
 		end := e.Completion()
@@ -98,7 +99,7 @@ func (t *TurnWarden) Episode(ctx context.Context, h Host, req *leader.EpisodeReq
 
 // Operations is like [TurnWarden.Episode]. A suspect gets only its first operation: so the ones before the culprit are
 // recorded, and the culprit is the next one when the entity is held.
-func (t *TurnWarden) Operations(ctx context.Context, h Host, req leader.EntityRequest, run func(context.Context, leader.EntityRequest) (history.Batch, error)) (b history.Batch, err error) {
+func (t *TurnWarden) Operations(ctx context.Context, h Host, req contract.EntityRequest, run func(context.Context, contract.EntityRequest) (history.Batch, error)) (b history.Batch, err error) {
 	err = t.guard(ctx, h, OfOperations(&req), func(onTrial bool) (partly bool, err error) {
 		asked := len(req.Operations)
 		if onTrial {
@@ -110,8 +111,8 @@ func (t *TurnWarden) Operations(ctx context.Context, h Host, req leader.EntityRe
 	return b, err
 }
 
-// Query is like [TurnWarden.Episode], but waits for its trial until ctx is done. Its refusal is also [leader.ErrNoHandler].
-func (t *TurnWarden) Query(ctx context.Context, h Host, q *leader.Inquiry, run func() (leader.QueryAnswer, error)) (a leader.QueryAnswer, err error) {
+// Query is like [TurnWarden.Episode], but waits for its trial until ctx is done. Its refusal is also [contract.ErrNoHandler].
+func (t *TurnWarden) Query(ctx context.Context, h Host, q *contract.Inquiry, run func() (api.QueryAnswer, error)) (a api.QueryAnswer, err error) {
 	r := OfEpisode(&q.Execution)
 	r.Kind, r.Query = queryKind, q.Query
 	err = t.guard(ctx, h, r, func(bool) (_ bool, err error) {
@@ -177,9 +178,9 @@ func (t *TurnWarden) turnFailed(ctx context.Context, h Host, process uint64, n n
 		n.Process, n.Where = h.GoWorker.Go.Process, "worker "+h.GoWorker.Name
 	case process != 0 && errors.Is(err, peer.ErrUnreachable) && ctx.Err() == nil && !t.warden.stopsOnPurpose(h.Node):
 		n.Process, n.Where = processID(process), "node "+string(h.Node)
-	case h.Node != "" && n.Kind == turnKind && errors.Is(err, leader.ErrEndsProcess):
+	case h.Node != "" && n.Kind == turnKind && errors.Is(err, contract.ErrEndsProcess):
 		// The wardens differ for a moment. Only this one wakes the instance after a pause, so only it may have it parked.
-		return leader.ErrSuspect
+		return contract.ErrSuspect
 	default:
 		return err
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/suspicion"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A trial is the beginning of a suspect's run. It lasts until the function returns, or has run for clearly longer
@@ -232,7 +232,7 @@ type watched struct {
 
 // WatchAttempt notes that an attempt begins on this node or its workers. It returns what to call at its end; nil if
 // that is of no interest.
-func (w *Warden) WatchAttempt(task *leader.ActivityTask) func(_ leader.ActivityResult, returned <-chan struct{}) {
+func (w *Warden) WatchAttempt(task *contract.ActivityTask) func(_ contract.ActivityResult, returned <-chan struct{}) {
 	if task.Suspicion == 0 && !atMostOnce(task.Options) {
 		return nil
 	}
@@ -249,7 +249,7 @@ func (w *Warden) WatchAttempt(task *leader.ActivityTask) func(_ leader.ActivityR
 	} else {
 		w.beginTrial(a, n, task)
 	}
-	return func(result leader.ActivityResult, returned <-chan struct{}) {
+	return func(result contract.ActivityResult, returned <-chan struct{}) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if result.WorkerDied {
@@ -305,7 +305,7 @@ func (a *watched) setFragile(fragile bool) {
 
 // beginTrial gives an attempt its place. If that has expired, it gets a new one: it is recorded as running. Call with
 // mu held.
-func (w *Warden) beginTrial(a *watched, n activityName, task *leader.ActivityTask) {
+func (w *Warden) beginTrial(a *watched, n activityName, task *contract.ActivityTask) {
 	g := a.ground
 	i := slices.IndexFunc(g.places, func(p *place) bool {
 		return !p.used && p.Name == n && p.Partition == task.Attempt.Partition && p.Level == task.Suspicion
@@ -331,7 +331,7 @@ func (w *Warden) beginTrial(a *watched, n activityName, task *leader.ActivityTas
 // trial is a suspect that runs.
 type trial struct {
 	*watched
-	id         leader.AttemptID
+	id         contract.AttemptID
 	name       activityName
 	level      int
 	atMostOnce bool

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/suspicion"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A turn is short, so it needs no groups: it skips the lower levels, and is alone in each trial. One culprit ends at
@@ -87,7 +87,7 @@ func (t *TurnWarden) admitTurn(r Run) (admission, error) {
 	a, now := admission{own: t.table.get(r.subject), name: t.table.get(r.name())}, time.Now()
 	if err := t.refusal(r, now); err != nil {
 		if r.Kind == queryKind {
-			err = fmt.Errorf("%w now: %w", leader.ErrNoHandler, err)
+			err = fmt.Errorf("%w now: %w", contract.ErrNoHandler, err)
 		}
 		return a, err
 	}
@@ -112,7 +112,7 @@ func (t *TurnWarden) admitTurn(r Run) (admission, error) {
 		}
 	}
 	if r.Kind == turnKind && now.Before(ready) {
-		return a, leader.ErrSuspect
+		return a, contract.ErrSuspect
 	}
 	return a, nil
 }
@@ -148,12 +148,12 @@ func (t *TurnWarden) refusal(r Run, now time.Time) error {
 		}
 		t.noteRefusal(r.subject)
 		return fmt.Errorf("%w: %s was running when %s on %s; it is tried again at %s",
-			leader.ErrEndsProcess, code, ended, own.Where, own.Until.UTC().Format(time.RFC3339))
+			contract.ErrEndsProcess, code, ended, own.Where, own.Until.UTC().Format(time.RFC3339))
 	}
 	if name := t.table.get(r.name()); name.pauses("", now) {
 		t.noteRefusal(r.name())
 		return fmt.Errorf("%w: %s has ended processes in %s, so all its instances wait; one is tried again at %s",
-			leader.ErrEndsProcess, r.code(), name.describeCulprits(r.Hub), name.Until.UTC().Format(time.RFC3339))
+			contract.ErrEndsProcess, r.code(), name.describeCulprits(r.Hub), name.Until.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

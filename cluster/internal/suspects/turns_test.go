@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/suspicion"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // machine runs one process after the other on the same disk.
@@ -74,7 +74,7 @@ func (m *machine) run(r Run, fatal bool) (onTrial bool, err error) {
 			m.crash()
 			return onTrial, nil
 		}
-		if !errors.Is(err, leader.ErrSuspect) {
+		if !errors.Is(err, contract.ErrSuspect) {
 			return onTrial, err
 		}
 		time.Sleep(250 * time.Millisecond) // the leader's rest
@@ -96,7 +96,7 @@ func TestPausesGrowToADay(t *testing.T) {
 		r := turnOf("h", "culprit")
 		var pauses []time.Duration
 		for want := 3; len(pauses) < 8; want = 1 {
-			if deaths, err := m.killUntilHeld(r); deaths != want || !errors.Is(err, leader.ErrEndsProcess) {
+			if deaths, err := m.killUntilHeld(r); deaths != want || !errors.Is(err, contract.ErrEndsProcess) {
 				m.t.Fatalf("after %v: %d deaths, %v", pauses, deaths, err)
 			}
 			pause := time.Until(m.table.get(r.subject).Until)
@@ -209,7 +209,7 @@ func TestTurnsAndAttemptsShareTheGround(t *testing.T) {
 		attempt := func() bool {
 			return m.awaitPlace(context.Background(), &placeRequest{Name: name, Level: suspicion.Suspect, Own: suspicion.Suspect}, askTimeout) != nil
 		}
-		for err := leader.ErrSuspect; err != nil; time.Sleep(250 * time.Millisecond) { // the leader's rest
+		for err := contract.ErrSuspect; err != nil; time.Sleep(250 * time.Millisecond) { // the leader's rest
 			err = m.Turns.guard(m.t.Context(), Host{}, r, func(bool) (bool, error) {
 				if attempt() {
 					m.t.Error("an attempt has got a place during the trial of a turn")

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // A turn has its trial where it would run anyway, and gets its place from the same ground as the attempts. So the two
@@ -47,7 +47,7 @@ func (t *TurnWarden) awaitTurn(ctx context.Context, h Host, r Run) (a admission,
 		switch p = t.warden.awaitPlace(ctx, req, timeout); {
 		case p != nil:
 		case r.Kind == turnKind:
-			return a, nil, leader.ErrSuspect
+			return a, nil, contract.ErrSuspect
 		case ctx.Err() != nil:
 			return a, nil, ctx.Err()
 		}

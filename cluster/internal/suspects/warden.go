@@ -10,8 +10,10 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/suspicion"
@@ -21,14 +23,14 @@ import (
 // Leader is the part of a [leader.Leader] that a warden needs.
 type Leader interface {
 	CapacityFreed()
-	AttemptsCleared([]leader.AttemptID)
+	AttemptsCleared([]contract.AttemptID)
 	HeldActivities() []leader.HeldActivity
 }
 
 // Instances reads instances on any node.
 type Instances interface {
-	Status(context.Context, leader.StatusRequest) (leader.Instance, error)
-	Entity(context.Context, leader.EntityStatusRequest) (leader.Entity, error)
+	Status(context.Context, api.StatusRequest) (api.Instance, error)
+	Entity(context.Context, api.EntityStatusRequest) (api.Entity, error)
 }
 
 // Config is what a warden needs of its node.
@@ -47,7 +49,7 @@ type Config struct {
 	InGo func(history.Work) bool
 	Own  []string
 	// OnWorker reports whether a worker that is still connected to this node has an attempt.
-	OnWorker func(leader.AttemptID) bool
+	OnWorker func(contract.AttemptID) bool
 	// WorkerProgram stands for the releases of the Go workers that run an activity; it is empty without such workers.
 	WorkerProgram func(history.Work) string
 	// Connected reports whether a Go worker of a release is connected that runs some work.
@@ -94,7 +96,7 @@ type Warden struct {
 	stopping bool
 	asks     map[askKey]*ask
 	grounds  map[scope]*ground
-	passed   []leader.AttemptID // that have outlived their trials here, until the others are told
+	passed   []contract.AttemptID // that have outlived their trials here, until the others are told
 }
 
 var _ suspicion.Warden = (*Warden)(nil)

@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/tasktags"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -36,7 +36,7 @@ type activityLoad struct {
 // TakeActivity gives an attempt to a worker of this node. It returns nil if none has room. Otherwise done is called
 // once, when the attempt has ended: by another goroutine, or by cancel. done must not block. If the worker still
 // runs the activity then, returned is not nil, and is closed when the worker answers or is given up.
-func (p *Pool) TakeActivity(task leader.ActivityTask, done func(result leader.ActivityResult, returned <-chan struct{})) (cancel func()) {
+func (p *Pool) TakeActivity(task contract.ActivityTask, done func(result contract.ActivityResult, returned <-chan struct{})) (cancel func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.bestFor(task.Work(), task.Timeout > 0 && !p.cfg.Dev)
@@ -118,7 +118,7 @@ func (l *link) timedOutLately() bool {
 // taskID returns the number under which a worker gets an attempt. An answer without a token names only the instance
 // and this number, but each execution counts its tasks from 0. So a worker without tokens gets a number that depends
 // on the execution. Otherwise a late result could be recorded for a task of the next execution.
-func (l *link) taskID(a leader.AttemptID) int32 {
+func (l *link) taskID(a contract.AttemptID) int32 {
 	if l.sendsTokens || !l.omitsTokens {
 		return a.TaskID
 	}
@@ -131,8 +131,8 @@ func uniqueTaskID(execution history.ExecutionID, id int32) int32 {
 }
 
 // activityResult returns what the reply to an item means for its attempt.
-func activityResult(task *leader.ActivityTask, r reply, ran time.Duration) leader.ActivityResult {
-	result := leader.ActivityResult{OnWorker: true, Ran: ran}
+func activityResult(task *contract.ActivityTask, r reply, ran time.Duration) contract.ActivityResult {
+	result := contract.ActivityResult{OnWorker: true, Ran: ran}
 	switch m, _ := r.answer.(*durabletask.ActivityResponse); {
 	case m != nil:
 		result.Result, result.Failure = outcomeIn(m)

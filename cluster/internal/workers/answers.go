@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
@@ -19,7 +20,6 @@ import (
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Answer is what a worker says about a work item.
@@ -42,7 +42,7 @@ type forwardedAnswer struct {
 
 // Answer takes the answer to an item of any node. It does not wait until the outcome is recorded: if that fails,
 // a worker gets the item again. An answer that comes twice, or after another one has counted, is ignored. One
-// that makes no sense is a [leader.ErrInvalid].
+// that makes no sense is a [api.ErrInvalid].
 func (p *Pool) Answer(ctx context.Context, a Answer) error {
 	bearer := access.TokenOf(ctx)
 	if found, err := p.take(a, bearer); found {
@@ -64,7 +64,7 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 	var unreached error
 	for _, node := range nodes {
 		found, err := methodAnswer.Call(ctx, p.cfg.RPC.Within(callPatience), node, f)
-		if found || errors.Is(err, leader.ErrInvalid) {
+		if found || errors.Is(err, api.ErrInvalid) {
 			return err
 		}
 		if err != nil {
@@ -177,7 +177,7 @@ func (p *Pool) take(a Answer, bearer string) (found bool, err error) {
 		return true, nil
 	case err != nil:
 		p.end(le, le.link.refusal("sent an invalid answer: "+err.Error()))
-		return true, fmt.Errorf("%w: answer for instance %q: %w", leader.ErrInvalid, le.Position.Instance, err)
+		return true, fmt.Errorf("%w: answer for instance %q: %w", api.ErrInvalid, le.Position.Instance, err)
 	}
 	p.end(le, r)
 	return true, nil
@@ -205,7 +205,7 @@ func (p *Pool) leaseOf(a Answer) (*lease, error) {
 		return nil, nil
 	}
 	if le.key.Hub != key.Hub || le.key.Kind != key.Kind || key.Instance != "" && le.key != key {
-		return nil, fmt.Errorf("%w: the completion token belongs to another work item or task hub", leader.ErrInvalid)
+		return nil, fmt.Errorf("%w: the completion token belongs to another work item or task hub", api.ErrInvalid)
 	}
 	le.link.sendsTokens = true
 	p.noteAnswer(le)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // step gives an episode to the only worker.
@@ -61,7 +61,7 @@ func TestWorkerWithoutTokensIsDisconnectedAfterItsActivities(t *testing.T) {
 		if r := <-step; r.Refusal == "" || r.Gone || l.ctx.Err() != nil {
 			t.Errorf("the step ends with %+v, and the stream with %v", r, l.ctx.Err())
 		}
-		if n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}}, nil) != nil {
+		if n.pool.TakeActivity(contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub}}, nil) != nil {
 			t.Error("the worker got another activity")
 		}
 		n.complete("a", "")
@@ -101,8 +101,8 @@ func TestWindowFollowsWhatAWorkerShows(t *testing.T) {
 			}
 			defer close(queue)
 			for i, until := 0, time.Now().Add(min(15*c.takes+2*time.Second, 30*time.Second)); time.Now().Before(until); i++ {
-				task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub, Instance: history.InstanceID(fmt.Sprint(i))}}
-				if n.pool.TakeActivity(task, func(leader.ActivityResult, <-chan struct{}) {}) != nil {
+				task := contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub, Instance: history.InstanceID(fmt.Sprint(i))}}
+				if n.pool.TakeActivity(task, func(contract.ActivityResult, <-chan struct{}) {}) != nil {
 					queue <- <-items
 				} else {
 					time.Sleep(50 * time.Millisecond) // of simulated time, until it may have room
@@ -141,12 +141,12 @@ func TestHeartbeatTimeoutAwaitsTheFirstAnswerOfAStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t)
 		items, _ := n.connect()
-		ended := make(chan leader.ActivityResult, 2)
+		ended := make(chan contract.ActivityResult, 2)
 		begin := func(id history.InstanceID) (token string) {
-			n.pool.TakeActivity(leader.ActivityTask{
-				Attempt: leader.AttemptID{Hub: testCaller.Hub, Instance: id}, Tags: map[string]string{"reprise.heartbeat-timeout": "1s"},
+			n.pool.TakeActivity(contract.ActivityTask{
+				Attempt: contract.AttemptID{Hub: testCaller.Hub, Instance: id}, Tags: map[string]string{"reprise.heartbeat-timeout": "1s"},
 				Options: &history.TaskOptions{HeartbeatTimeout: time.Second},
-			}, func(r leader.ActivityResult, _ <-chan struct{}) { ended <- r })
+			}, func(r contract.ActivityResult, _ <-chan struct{}) { ended <- r })
 			return (<-items).GetCompletionToken()
 		}
 		first := begin("queued")

@@ -8,8 +8,8 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/tasktags"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // cleanup is what follows a cancellation or a time limit, if the code can clean up.
@@ -155,7 +155,7 @@ func (x *execution) cutCleanup(why string) history.Episode {
 }
 
 // settle adds to an episode what the server decides for code that can clean up. byCode is false if no worker has run it.
-func (x *execution) settle(req *leader.EpisodeRequest, episode *history.Episode, byCode bool) error {
+func (x *execution) settle(req *contract.EpisodeRequest, episode *history.Episode, byCode bool) error {
 	for i := range episode.Decided {
 		x.steps.Annotate(&episode.Decided[i])
 	}

@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // noteDeath completes the result of an attempt that was lost because its worker has died. The protocol does not
 // tell a death from a stop. But a worker that answers after it has closed its stream is stopping.
-func (p *Pool) noteDeath(l *link, result *leader.ActivityResult) {
+func (p *Pool) noteDeath(l *link, result *contract.ActivityResult) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	result.WorkerDied = !p.draining && !l.answered.After(l.disconnected)
@@ -26,7 +26,7 @@ func (l *link) noteWaiting(now time.Time) {
 }
 
 // Runs reports whether a worker that is still connected has an attempt.
-func (p *Pool) Runs(id leader.AttemptID) bool {
+func (p *Pool) Runs(id contract.AttemptID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	finishing := slices.DeleteFunc(slices.Clone(p.disconnected), func(l *link) bool { return !l.finishing() })

@@ -11,8 +11,8 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/patches"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Plain code on an SDK cannot clean up after a cancellation. Code that can says so in a wrapper around its custom status:
@@ -68,7 +68,7 @@ func (x *execution) offerEdition(head *encoder) {
 }
 
 // accept returns the episode for the answer of a worker.
-func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) (history.Episode, error) {
+func (x *execution) accept(req *contract.EpisodeRequest, episode history.Episode) (history.Episode, error) {
 	wrapper, err := unwrapStatus(episode.CustomStatus)
 	if err != nil {
 		return episode, err

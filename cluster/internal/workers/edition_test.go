@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 func TestWrongEditionIsRefused(t *testing.T) {
@@ -32,7 +32,7 @@ func TestGoldenRepairRecord(t *testing.T) {
 
 func TestGoldenNoteBesideThatOfAnAction(t *testing.T) {
 	const stored = "a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174" + "88a61dffffffffffffffffff01"
-	x, episode := newExecution(leader.ExecutionKey{Instance: "a"}, 0), history.Episode{}
+	x, episode := newExecution(contract.ExecutionKey{Instance: "a"}, 0), history.Episode{}
 	if err := x.arm(&episode, &history.TimerCreated{}, history.Note{Timer: "t"}.Extra()); err != nil {
 		t.Fatal(err)
 	}

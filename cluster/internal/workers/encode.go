@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // This file encodes by hand what nearly every step sends. The protobuf library takes several times as long, because
@@ -69,7 +69,7 @@ func (e *encoder) time(field protowire.Number, t time.Time) {
 }
 
 // orchestratorRequest appends the fields of an OrchestratorRequest, without its events.
-func (e *encoder) orchestratorRequest(key leader.ExecutionKey, w *history.WorkerState) {
+func (e *encoder) orchestratorRequest(key contract.ExecutionKey, w *history.WorkerState) {
 	e.text(1, string(key.Instance))
 	e.wrappedText(2, string(key.Execution))
 	e.message(5, func() { // entityParameters
@@ -128,7 +128,7 @@ func (e *encoder) event(event history.Event, actionID func(decision int32) int32
 }
 
 // activityRequest appends the fields of an ActivityRequest, without its tags and its trace.
-func (e *encoder) activityRequest(task *leader.ActivityTask, id int32) {
+func (e *encoder) activityRequest(task *contract.ActivityTask, id int32) {
 	e.text(1, task.Name)
 	e.wrappedText(2, task.Version)
 	e.payload(3, task.Input)

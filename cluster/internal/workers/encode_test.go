@@ -10,9 +10,9 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/tasktags"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // What is encoded by hand means the same as the message that the library would encode.
@@ -37,7 +37,7 @@ func FuzzEncoder(f *testing.F) {
 		if nanos != 0 {
 			at = time.Unix(0, nanos)
 		}
-		key := leader.ExecutionKey{Instance: history.InstanceID(name), Execution: history.ExecutionID(version)}
+		key := contract.ExecutionKey{Instance: history.InstanceID(name), Execution: history.ExecutionID(version)}
 		scheduled, state := &history.TaskScheduled{Name: name, Version: version, Input: payload}, &history.WorkerState{}
 		if extras {
 			scheduled.Tags, scheduled.Trace = map[string]string{"team": name}, history.Trace{Parent: "parent"}
@@ -79,8 +79,8 @@ func FuzzEncoder(f *testing.F) {
 		e.orchestratorRequest(key, state)
 		same(e.data, request)
 
-		task := &leader.ActivityTask{
-			Attempt: leader.AttemptID{Instance: key.Instance, Execution: key.Execution, TaskID: id},
+		task := &contract.ActivityTask{
+			Attempt: contract.AttemptID{Instance: key.Instance, Execution: key.Execution, TaskID: id},
 			Name:    name, Version: version, Input: payload, Tags: scheduled.Tags, Trace: scheduled.Trace,
 		}
 		m, failure := activityMessage(task, id, &link{itemBytes: maxItemBytes}, "token")

@@ -14,11 +14,11 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/internal/wiretext"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // batchBytes bounds the state and the inputs of an item with several operations. A worker that receives less gets
@@ -26,7 +26,7 @@ import (
 const batchBytes = 2 << 20
 
 // Operations implements [leader.EntityExecutor].
-func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+func (e *Executor) Operations(ctx context.Context, req contract.EntityRequest) (history.Batch, error) {
 	work := history.Work{Hub: req.Key.Hub, Kind: history.EntityWork, Name: req.Name}
 	if batch, err := e.code.Operations(ctx, req); !e.fallsToWorkers(work, err) {
 		return batch, err
@@ -34,7 +34,7 @@ func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (hi
 	return e.cfg.Warden.Operations(ctx, suspects.Host{SDK: true}, req, e.operationsOnWorker)
 }
 
-func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+func (e *Executor) operationsOnWorker(ctx context.Context, req contract.EntityRequest) (history.Batch, error) {
 	work := history.Work{Hub: req.Key.Hub, Kind: history.EntityWork, Name: req.Name}
 	failFirst := func(f *history.Failure) (history.Batch, error) {
 		e.cfg.Log.Warn("failed an operation that no worker can receive", "taskhub", string(work.Hub), "entity", string(req.Key.Instance), private.FailureAttr(f))
@@ -93,7 +93,7 @@ func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequ
 }
 
 // logFailedSignals logs the failures that no caller gets. The worker's SDK may not log them.
-func (e *Executor) logFailedSignals(req leader.EntityRequest, results []history.OperationResult) {
+func (e *Executor) logFailedSignals(req contract.EntityRequest, results []history.OperationResult) {
 	for i, r := range results {
 		if signal, ok := req.Operations[i].Body.(*history.EntityOperationSignaled); ok && r.Failure != nil {
 			e.cfg.Log.Warn("a signaled operation failed", "taskhub", string(req.Key.Hub),
@@ -103,7 +103,7 @@ func (e *Executor) logFailedSignals(req leader.EntityRequest, results []history.
 }
 
 // entityItem returns an item with the first operations. It stops before one whose input is not text.
-func entityItem(work history.Work, req leader.EntityRequest) (*item, error) {
+func entityItem(work history.Work, req contract.EntityRequest) (*item, error) {
 	m := &durabletask.EntityRequest{InstanceId: string(req.Key.Instance), ExecutionId: string(req.Key.Execution), EntityState: wire.FromPayload(req.State)}
 	size := len(req.State)
 	for i, e := range req.Operations {

@@ -8,12 +8,12 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // Episode implements [leader.Executor]. An execution stays with the kind of program that has begun it, because
 // the other kind cannot replay its history.
-func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+func (e *Executor) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	if req.Worker == nil {
 		begins := false
 		for _, event := range req.Arrived {
@@ -29,7 +29,7 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 	return e.cfg.Warden.Episode(ctx, suspects.Host{SDK: true}, &req, func() (history.Episode, error) { return e.episodeOnWorker(ctx, req) })
 }
 
-func (e *Executor) episodeOnWorker(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+func (e *Executor) episodeOnWorker(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
 	x, err := e.load(ctx, &req)
 	if err != nil {
 		return history.Episode{}, err
@@ -42,7 +42,7 @@ const maxStartBytes = 256 << 10
 
 // StartEpisode is for [leader.Config]. It returns false unless the execution runs on workers, is in memory and
 // is small.
-func (e *Executor) StartEpisode(ctx context.Context, req leader.EpisodeRequest, done func(history.Episode, error)) bool {
+func (e *Executor) StartEpisode(ctx context.Context, req contract.EpisodeRequest, done func(history.Episode, error)) bool {
 	if req.Worker == nil || e.cfg.Warden.Knows(suspects.Host{SDK: true}, suspects.OfEpisode(&req)) {
 		return false
 	}
@@ -62,12 +62,12 @@ func (e *Executor) StartEpisode(ctx context.Context, req leader.EpisodeRequest, 
 	return true
 }
 
-func orchestratorWork(req *leader.EpisodeRequest) history.Work {
+func orchestratorWork(req *contract.EpisodeRequest) history.Work {
 	return history.Work{Hub: req.Key.Hub, Kind: history.OrchestratorWork, Name: req.Name, Version: req.Version}
 }
 
 // takeKept returns an execution if it is in memory with exactly its recorded episodes; otherwise nil.
-func (e *Executor) takeKept(req *leader.EpisodeRequest) *execution {
+func (e *Executor) takeKept(req *contract.EpisodeRequest) *execution {
 	if x := e.kept.take(req.Key); x != nil && x.episodes == req.Episodes {
 		return x
 	}
@@ -75,7 +75,7 @@ func (e *Executor) takeKept(req *leader.EpisodeRequest) *execution {
 }
 
 // load returns an execution with its recorded episodes.
-func (e *Executor) load(ctx context.Context, req *leader.EpisodeRequest) (*execution, error) {
+func (e *Executor) load(ctx context.Context, req *contract.EpisodeRequest) (*execution, error) {
 	if x := e.takeKept(req); x != nil {
 		return x, nil
 	}
@@ -96,7 +96,7 @@ func (e *Executor) load(ctx context.Context, req *leader.EpisodeRequest) (*execu
 }
 
 // step adds the new events to an execution, and calls done with what follows from them. It does not block.
-func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRequest, done func(history.Episode, error)) {
+func (e *Executor) step(ctx context.Context, x *execution, req *contract.EpisodeRequest, done func(history.Episode, error)) {
 	it, err := x.nextItem(req)
 	if err != nil {
 		done(history.Episode{}, err)
@@ -134,7 +134,7 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 }
 
 // finish completes an episode, and keeps its execution for the next one.
-func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode history.Episode) (history.Episode, error) {
+func (e *Executor) finish(x *execution, req *contract.EpisodeRequest, episode history.Episode) (history.Episode, error) {
 	byCode := episode.Worker != nil
 	episode.Unrecorded = refuseUpdates(req.Arrived)
 	if episode.Worker == nil || episode.Worker.Span == "" {
@@ -181,7 +181,7 @@ func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode hist
 const usualRequestBytes = 384
 
 // nextItem adds the new events, and returns the work item for them.
-func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
+func (x *execution) nextItem(req *contract.EpisodeRequest) (*item, error) {
 	head := encoder{make([]byte, 0, usualRequestBytes)}
 	head.orchestratorRequest(req.Key, req.Worker)
 	x.cleanup.followsEdition = req.Origin.FollowsEdition
@@ -199,7 +199,7 @@ func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
 }
 
 // endWithoutWorker returns the last episode of an execution that no worker should get.
-func (x *execution) endWithoutWorker(req *leader.EpisodeRequest) (_ history.Episode, ends bool) {
+func (x *execution) endWithoutWorker(req *contract.EpisodeRequest) (_ history.Episode, ends bool) {
 	switch {
 	case x.cleanup.failure == nil && x.canceled != nil:
 		return x.cancel(x.canceled.Reason, canceledFailure(x.canceled.Reason)), true

@@ -11,15 +11,15 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/tasktags"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/internal/wiretext"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // execution is the history of an execution in the form that workers get. It is not safe for concurrent use.
 type execution struct {
-	key      leader.ExecutionKey
+	key      contract.ExecutionKey
 	episodes int64
 	sdk      wire.SDKHistory
 	past     []byte // see [item].Past; it only grows, so items can share it
@@ -73,7 +73,7 @@ type section struct {
 	Entered bool                 `msgpack:",omitempty"`
 }
 
-func newExecution(key leader.ExecutionKey, episodes int64) *execution {
+func newExecution(key contract.ExecutionKey, episodes int64) *execution {
 	return &execution{
 		key: key, episodes: episodes, sdk: wire.SDKHistory{Instance: key.Instance}, children: make(map[int32]bool), timers: make(map[int32]int32),
 		position: position{Instance: key.Instance, Execution: key.Execution, LastID: history.NoID, LastAction: history.NoID},

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 func TestChildrenKeepTheirIDsAfterARewind(t *testing.T) {
@@ -16,7 +16,7 @@ func TestChildrenKeepTheirIDsAfterARewind(t *testing.T) {
 	for _, id := range []history.InstanceID{"old:1", "old:2", "old:3"} {
 		rewound.Children = append(rewound.Children, history.KeptChild{Instance: id, Fingerprint: child(id, "1").Fingerprint()})
 	}
-	x := newExecution(leader.ExecutionKey{Instance: "order", Execution: "new"}, 0)
+	x := newExecution(contract.ExecutionKey{Instance: "order", Execution: "new"}, 0)
 	for _, e := range []history.Event{{ID: history.NoID, Body: rewound}, {ID: 1, Body: child("old:1", "1")}} {
 		if _, err := x.add(e); err != nil {
 			t.Fatal(err)
@@ -41,7 +41,7 @@ func TestChildrenKeepTheirIDsAfterARewind(t *testing.T) {
 }
 
 func TestWorkersGetNoInputsOfPastActivities(t *testing.T) {
-	x := newExecution(leader.ExecutionKey{Instance: "order"}, 0)
+	x := newExecution(contract.ExecutionKey{Instance: "order"}, 0)
 	scheduled := &history.TaskScheduled{Name: "ship", Input: history.Payload("parcel\xff")}
 	if _, err := x.add(history.Event{ID: 1, Body: scheduled}); err != nil {
 		t.Fatal(err)
@@ -60,7 +60,7 @@ func TestWorkersGetNoInputsOfPastActivities(t *testing.T) {
 func TestWorkerGetsNothingAgainThatItsCodeComputes(t *testing.T) {
 	large := history.Payload(strings.Repeat("\xff", 1000)) // not even text
 	tags := map[string]string{"note": strings.Repeat("x", 1000)}
-	x := newExecution(leader.ExecutionKey{Instance: "a"}, 0)
+	x := newExecution(contract.ExecutionKey{Instance: "a"}, 0)
 	for i, body := range []history.Body{
 		&history.TaskScheduled{Name: "task", Input: large, Tags: tags},
 		&history.SubOrchestrationInstanceCreated{Instance: "b", Name: "child", Input: large, Tags: tags},

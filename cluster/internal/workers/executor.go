@@ -7,8 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -32,22 +34,22 @@ type Executor struct {
 	warnedOfTag atomic.Int64 // the minute in which it last did
 }
 
-// noWorkerError is the [leader.ErrUnbound] of an instance that waits for a worker.
+// noWorkerError is the [contract.ErrUnbound] of an instance that waits for a worker.
 type noWorkerError string
 
 func (e noWorkerError) Error() string { return string(e) }
-func (e noWorkerError) Unwrap() error { return leader.ErrUnbound }
+func (e noWorkerError) Unwrap() error { return contract.ErrUnbound }
 
 // Query implements [leader.Executor].
-func (e *Executor) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {
+func (e *Executor) Query(ctx context.Context, q contract.Inquiry) (api.QueryAnswer, error) {
 	if q.Execution.Worker != nil {
-		return leader.QueryAnswer{}, fmt.Errorf("%w: it runs on a worker, and these have no queries; read its custom status", leader.ErrNoHandler)
+		return api.QueryAnswer{}, fmt.Errorf("%w: it runs on a worker, and these have no queries; read its custom status", contract.ErrNoHandler)
 	}
 	return e.code.Query(ctx, q)
 }
 
 // Forget implements [leader.Executor].
-func (e *Executor) Forget(key leader.ExecutionKey) {
+func (e *Executor) Forget(key contract.ExecutionKey) {
 	e.kept.take(key)
 	e.code.Forget(key)
 }
@@ -61,7 +63,7 @@ func (e *Executor) ForgetEpoch(partition uint32, epoch uint64) {
 
 // fallsToWorkers reports whether workers get what Go programs have answered with err.
 func (e *Executor) fallsToWorkers(work history.Work, err error) bool {
-	return errors.Is(err, leader.ErrUnbound) && !errors.Is(err, leader.ErrNoLocal) && e.directory.WantedBySDK(work)
+	return errors.Is(err, contract.ErrUnbound) && !errors.Is(err, contract.ErrNoLocal) && e.directory.WantedBySDK(work)
 }
 
 // await calls start, and waits until it has called done, or until ctx is done.

@@ -6,12 +6,12 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/tasktags"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestGraceCountsTheAgeOfStrays(t *testing.T) {
-	x, now := newExecution(leader.ExecutionKey{Instance: "a"}, 0), time.Unix(1000, 0)
+	x, now := newExecution(contract.ExecutionKey{Instance: "a"}, 0), time.Unix(1000, 0)
 	x.steps = tasktags.NewSteps()
 	note := history.Note{Strays: []history.Stray{{Age: reprise.DefaultGrace - time.Second}, {Age: time.Hour}}}
 	if err := x.addAll([]history.Event{

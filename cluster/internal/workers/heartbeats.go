@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The protocol has no heartbeats, so an attempt sends them with its token, to any node. That node renews the lease
@@ -122,7 +122,7 @@ func (p *Pool) noteIfBegun(le *lease) {
 
 // promisesHeartbeats reports whether tags have set an attempt's heartbeat timeout. With one from Go code, the SDKs
 // show the activity no token, so that timeout begins only with a heartbeat.
-func promisesHeartbeats(task *leader.ActivityTask) bool {
+func promisesHeartbeats(task *contract.ActivityTask) bool {
 	return task.Options.Envelope || task.Tags["reprise.heartbeat-timeout"] != ""
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/reason"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // item is a work item on its way to a worker. Unless it is an activity, it is encoded once, on the node that
@@ -33,7 +33,7 @@ type item struct {
 	Digest    uint64 `msgpack:",omitempty"`
 
 	// activity stands in for Request. It is encoded when it leaves, because that may take long.
-	activity *leader.ActivityTask
+	activity *contract.ActivityTask
 	// cleansUp is set once the code is told of a cancellation. It is not sent.
 	cleansUp bool
 	// run is what the warden is told if a worker ends with the item. It does not travel.

@@ -4,14 +4,14 @@ import (
 	"container/list"
 	"sync"
 
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // keptExecutions keeps executions between their episodes, so that a step encodes only its new events. It is safe
 // for concurrent use.
 type keptExecutions struct {
 	mu    sync.Mutex // guards the fields below
-	byKey map[leader.ExecutionKey]*list.Element
+	byKey map[contract.ExecutionKey]*list.Element
 	order list.List // of *execution, the least recently used first
 	bytes int
 	limit int
@@ -21,7 +21,7 @@ type keptExecutions struct {
 const maxKeptBytes = 128 << 20
 
 func newKeptExecutions() *keptExecutions {
-	return &keptExecutions{limit: maxKeptBytes, byKey: make(map[leader.ExecutionKey]*list.Element)}
+	return &keptExecutions{limit: maxKeptBytes, byKey: make(map[contract.ExecutionKey]*list.Element)}
 }
 
 // bytes returns about how much memory an execution takes.
@@ -30,7 +30,7 @@ func (x *execution) bytes() int {
 }
 
 // take removes an execution and returns it; nil if it is not there.
-func (k *keptExecutions) take(key leader.ExecutionKey) *execution {
+func (k *keptExecutions) take(key contract.ExecutionKey) *execution {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.remove(k.byKey[key])

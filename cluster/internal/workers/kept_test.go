@@ -5,16 +5,16 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 func TestOldestKeptExecutionMakesRoom(t *testing.T) {
 	kept, third := newKeptExecutions(), make([]byte, 0, maxKeptBytes/3) // two fit, with what else they need
 	for _, id := range []history.InstanceID{"a", "b", "a", "c"} {
-		kept.put(&execution{key: leader.ExecutionKey{Instance: id}, past: third})
+		kept.put(&execution{key: contract.ExecutionKey{Instance: id}, past: third})
 	}
 	for id, want := range map[history.InstanceID]bool{"a": true, "b": false, "c": true} {
-		if got := kept.take(leader.ExecutionKey{Instance: id}) != nil; got != want {
+		if got := kept.take(contract.ExecutionKey{Instance: id}) != nil; got != want {
 			t.Errorf("%s is kept: %v, want %v", id, got, want)
 		}
 	}
@@ -24,7 +24,7 @@ func TestOldestKeptExecutionMakesRoom(t *testing.T) {
 }
 
 func TestExecutionThatDoesNotFitEvictsNoOther(t *testing.T) {
-	kept, small, large := newKeptExecutions(), leader.ExecutionKey{Instance: "small"}, leader.ExecutionKey{Instance: "large"}
+	kept, small, large := newKeptExecutions(), contract.ExecutionKey{Instance: "small"}, contract.ExecutionKey{Instance: "large"}
 	kept.limit = 1 << 20
 	kept.put(newExecution(small, 1))
 	kept.put(&execution{key: large, past: make([]byte, kept.limit)})
@@ -35,7 +35,7 @@ func TestExecutionThatDoesNotFitEvictsNoOther(t *testing.T) {
 
 func TestKeptExecutionsEndWithTheirEpoch(t *testing.T) {
 	kept := newKeptExecutions()
-	stays := map[leader.ExecutionKey]bool{{Partition: 1, Epoch: 7}: false, {Partition: 1, Epoch: 8}: true, {Partition: 2, Epoch: 7}: true}
+	stays := map[contract.ExecutionKey]bool{{Partition: 1, Epoch: 7}: false, {Partition: 1, Epoch: 8}: true, {Partition: 2, Epoch: 7}: true}
 	for key := range stays {
 		kept.put(newExecution(key, 1))
 	}
@@ -50,9 +50,9 @@ func TestKeptExecutionsEndWithTheirEpoch(t *testing.T) {
 // A kept execution is ahead of its history if the leader has dropped the last episode.
 func TestKeptExecutionMustMatchTheHistory(t *testing.T) {
 	for recorded, want := range map[int64]bool{1: false, 2: true, 3: false} {
-		e, kept := &Executor{kept: newKeptExecutions()}, newExecution(leader.ExecutionKey{Instance: "a"}, 2)
+		e, kept := &Executor{kept: newKeptExecutions()}, newExecution(contract.ExecutionKey{Instance: "a"}, 2)
 		e.kept.put(kept)
-		x, err := e.load(t.Context(), &leader.EpisodeRequest{
+		x, err := e.load(t.Context(), &contract.EpisodeRequest{
 			Key: kept.key, Episodes: recorded, History: func(context.Context) ([]history.Event, error) { return nil, nil },
 		})
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // testNode is a node without peers. Use it in a synctest bubble.
@@ -69,10 +69,10 @@ func (n *testNode) connectIn(ctx context.Context) (items <-chan *durabletask.Wor
 func testEpisode() *item { return &item{Work: history.Work{Hub: testCaller.Hub}} }
 
 // attempt gives an activity of an instance to a worker.
-func (n *testNode) attempt(instance history.InstanceID, timeout time.Duration) (results <-chan leader.ActivityResult, cancel func()) {
-	ended := make(chan leader.ActivityResult, 2) // a second result is an error
-	task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub, Instance: instance}, Name: "greet", Timeout: timeout}
-	if cancel = n.pool.TakeActivity(task, func(r leader.ActivityResult, _ <-chan struct{}) { ended <- r }); cancel == nil {
+func (n *testNode) attempt(instance history.InstanceID, timeout time.Duration) (results <-chan contract.ActivityResult, cancel func()) {
+	ended := make(chan contract.ActivityResult, 2) // a second result is an error
+	task := contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub, Instance: instance}, Name: "greet", Timeout: timeout}
+	if cancel = n.pool.TakeActivity(task, func(r contract.ActivityResult, _ <-chan struct{}) { ended <- r }); cancel == nil {
 		n.t.Fatalf("no worker took the activity of %q", instance)
 	}
 	synctest.Wait()
@@ -157,15 +157,15 @@ func TestInputsCountUntilTheirLeasesEnd(t *testing.T) {
 		n.pool.mu.Lock()
 		n.pool.links[testCaller.Hub][0].window.least = defaultItems
 		n.pool.mu.Unlock()
-		task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Input: make([]byte, 2<<20)}
+		task := contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub}, Input: make([]byte, 2<<20)}
 		var last *durabletask.WorkItem
 		for range maxLoadBytes / len(task.Input) {
 			task.Attempt.TaskID++
-			cancel := n.pool.TakeActivity(task, func(leader.ActivityResult, <-chan struct{}) {})
+			cancel := n.pool.TakeActivity(task, func(contract.ActivityResult, <-chan struct{}) {})
 			last = <-items
 			cancel()
 		}
-		if n.pool.TakeActivity(task, func(leader.ActivityResult, <-chan struct{}) {}) != nil {
+		if n.pool.TakeActivity(task, func(contract.ActivityResult, <-chan struct{}) {}) != nil {
 			t.Error("the worker got more than its limit of bytes")
 		}
 		n.complete("", last.GetCompletionToken())
@@ -269,9 +269,9 @@ func TestActivityWithBinaryInputFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t)
 		items, _ := n.connect()
-		results := make(chan leader.ActivityResult, 1)
-		task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Name: "greet", Input: history.Payload("\xff")}
-		n.pool.TakeActivity(task, func(r leader.ActivityResult, _ <-chan struct{}) { results <- r })
+		results := make(chan contract.ActivityResult, 1)
+		task := contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub}, Name: "greet", Input: history.Payload("\xff")}
+		n.pool.TakeActivity(task, func(r contract.ActivityResult, _ <-chan struct{}) { results <- r })
 		expectNoItem(t, items)
 		if r := <-results; r.Failure == nil || !strings.Contains(r.Failure.Message, `activity "greet"`) {
 			t.Errorf("the attempt ended with %+v", r)
@@ -288,7 +288,7 @@ func TestOnlyActivitiesLeaveRoomForActivities(t *testing.T) {
 		items, _ := n.connect()
 		n.attempt("a", 0)
 		activity := <-items
-		n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: "without-workers"}}, nil) // now somebody waits for room
+		n.pool.TakeActivity(contract.ActivityTask{Attempt: contract.AttemptID{Hub: "without-workers"}}, nil) // now somebody waits for room
 
 		n.executor.startSearch(t.Context(), testEpisode(), true, func(reply, error) {})
 		abandon := Answer{From: testCaller, Kind: history.OrchestratorWork, Token: (<-items).GetCompletionToken()}
@@ -308,15 +308,15 @@ func TestLargePayloadsAreNotCopiedAtOnce(t *testing.T) {
 		n.connect()
 		n.attempt("blocks-the-stream", 0)
 		large := make([]byte, 3<<20)
-		req := leader.EpisodeRequest{
-			Key: leader.ExecutionKey{Hub: testCaller.Hub}, Worker: &history.WorkerState{},
+		req := contract.EpisodeRequest{
+			Key: contract.ExecutionKey{Hub: testCaller.Hub}, Worker: &history.WorkerState{},
 			Arrived: []history.Event{{Body: &history.TaskCompleted{Result: large}}},
 		}
 		n.executor.kept.put(newExecution(req.Key, 0))
 
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		cancel := n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Input: large}, func(leader.ActivityResult, <-chan struct{}) {})
+		cancel := n.pool.TakeActivity(contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub}, Input: large}, func(contract.ActivityResult, <-chan struct{}) {})
 		started := n.executor.StartEpisode(t.Context(), req, func(history.Episode, error) {})
 		runtime.ReadMemStats(&after)
 		if cancel == nil || started {

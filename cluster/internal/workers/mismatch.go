@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
-// mismatchError is the [leader.ErrMismatch] of a worker.
+// mismatchError is the [contract.ErrMismatch] of a worker.
 type mismatchError string
 
 func (e mismatchError) Error() string { return string(e) }
-func (e mismatchError) Unwrap() error { return leader.ErrMismatch }
+func (e mismatchError) Unwrap() error { return contract.ErrMismatch }
 
 // mismatchIn returns an error if an answer must not be recorded, because the worker's code does not fit the history.
 func (s *search) mismatchIn(c *candidate, r reply) error {

@@ -6,11 +6,11 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const (
@@ -71,7 +71,7 @@ func (p *Pool) findPast(ctx context.Context, from Caller, key itemKey) ([]byte, 
 		}
 	}
 	if newest.Epoch == 0 {
-		return nil, fmt.Errorf("%w: no worker has a work item of %q any more", leader.ErrNotFound, key.Instance)
+		return nil, fmt.Errorf("%w: no worker has a work item of %q any more", api.ErrNotFound, key.Instance)
 	}
 	return newest.Events, nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Pool has the workers that are connected to this node. It is safe for concurrent use.
@@ -72,7 +71,7 @@ func newPool(cfg *Config, d *Directory) *Pool {
 func (p *Pool) Connect(ctx context.Context, hello Hello, send func(*durabletask.WorkItem) error) error {
 	l, err := newLink(p.cfg.Self, hello)
 	if err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	ctx, endStream := context.WithCancel(ctx)
 	defer endStream()
@@ -135,11 +134,11 @@ func (p *Pool) add(l *link) error {
 	}
 	if workers >= maxWorkers || len(p.links[l.Hub]) >= maxWorkersOfHub || bytes > maxRosterFilters {
 		return fmt.Errorf("%w: a node takes %d workers, %d of one task hub, with %d bytes of filters together; connect to another node",
-			leader.ErrOverloaded, maxWorkers, maxWorkersOfHub, maxRosterFilters)
+			api.ErrOverloaded, maxWorkers, maxWorkersOfHub, maxRosterFilters)
 	}
 	if filterBytes(p.links[l.Hub])+l.filterBytes > maxFiltersOfHub {
 		return fmt.Errorf("%w: a node takes %d bytes of filters from the workers of one task hub; connect to another node, or without filters",
-			leader.ErrOverloaded, maxFiltersOfHub)
+			api.ErrOverloaded, maxFiltersOfHub)
 	}
 	p.links[l.Hub] = append(p.links[l.Hub], l)
 	p.resumeSilence(l)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // When all nodes have ended, no witness is left. So each node stores a task hub before its workers get an attempt, and
@@ -140,7 +140,7 @@ func (r roster) hubsOfSDKs() (hubs []history.TaskHub) {
 }
 
 // newAttemptToken returns a completion token that names its attempt.
-func newAttemptToken(node peer.NodeID, id leader.AttemptID) string {
+func newAttemptToken(node peer.NodeID, id contract.AttemptID) string {
 	return rand.Text() + "." + tokenOf(id).String() + "@" + string(node)
 }
 
@@ -165,7 +165,7 @@ func (d *Directory) newClaim(t history.AttemptToken) *witnessedAttempt {
 		return nil
 	}
 	partition := d.cfg.PartitionOf(history.SlotOf(t.Hub, t.Instance))
-	id := leader.AttemptID{Partition: partition, Hub: t.Hub, Instance: t.Instance, Execution: t.Execution, TaskID: t.TaskID, Fence: t.Fence}
+	id := contract.AttemptID{Partition: partition, Hub: t.Hub, Instance: t.Instance, Execution: t.Execution, TaskID: t.TaskID, Fence: t.Fence}
 	now := time.Now()
 	return &witnessedAttempt{slowAttempt: slowAttempt{Attempt: id}, node: d.cfg.Self, process: ^d.cfg.Process, listed: now, gone: now}
 }

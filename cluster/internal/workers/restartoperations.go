@@ -13,8 +13,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The grace after a restart (restart.go) also covers the operations of entities. Their token names the run, and has a
@@ -77,7 +77,7 @@ func (e *Executor) restartGrace(hub history.TaskHub) time.Time {
 
 // awaitClaim waits for the answer to operations that may have been handed out before a restart of all nodes. It returns
 // nil after the grace, and at once for any others.
-func (e *Executor) awaitClaim(ctx context.Context, s *survey, it *item, req *leader.EntityRequest, fits func(int, uint64) bool) []byte {
+func (e *Executor) awaitClaim(ctx context.Context, s *survey, it *item, req *contract.EntityRequest, fits func(int, uint64) bool) []byte {
 	if !time.Now().Before(s.graceUntil) || req.Operations[0].Time.After(e.directory.restart.started) {
 		return nil
 	}

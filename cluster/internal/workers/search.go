@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // search offers an item to one worker after another, until one answers. A worker that is late keeps the item while
@@ -122,7 +121,7 @@ func (s *search) replied(c *candidate, r reply) {
 	case r.answer != nil || s.ended:
 		s.endAndUnlock(r, s.ctx.Err())
 	case r.Gone && s.executor.cfg.Warden.WorkerDied(s.item.run, c.ID, c.Name):
-		s.endAndUnlock(r, leader.ErrSuspect)
+		s.endAndUnlock(r, contract.ErrSuspect)
 	case !newest: // the next worker has the item already
 		s.mu.Unlock()
 	default:

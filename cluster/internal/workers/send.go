@@ -11,10 +11,10 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/tasktags"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // pingPause is the time between two health pings. SDKs give a stream up after two silent minutes.
@@ -76,7 +76,7 @@ func (le *lease) message() (*durabletask.WorkItem, reply) {
 }
 
 // activityMessage returns an attempt as a worker gets it, or why it cannot get it.
-func activityMessage(task *leader.ActivityTask, id int32, l *link, token string) (*durabletask.WorkItem, *history.Failure) {
+func activityMessage(task *contract.ActivityTask, id int32, l *link, token string) (*durabletask.WorkItem, *history.Failure) {
 	sent := *task
 	if !utf8.Valid(task.Input) {
 		return nil, notText(fmt.Sprintf("the input or a tag of activity %q", task.Name), task.Input)

@@ -8,19 +8,19 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/decision"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // readsTags reports whether the tags of an execution's activities set their options. They do unless it began below
 // format level 6, so that no upgrade changes what a running execution does.
-func readsTags(req *leader.EpisodeRequest) bool {
+func readsTags(req *contract.EpisodeRequest) bool {
 	return req.Worker == nil || req.Worker.ReadsTags
 }
 
 // refusesTags reports whether an unknown tag fails a call of the execution. For the same reason, it does not if the
 // execution began below [history.TagsLevel].
-func refusesTags(req *leader.EpisodeRequest) bool {
+func refusesTags(req *contract.EpisodeRequest) bool {
 	if req.Worker != nil {
 		return req.Worker.RefusesTags
 	}
@@ -52,7 +52,7 @@ func (e *Executor) setOptions(x *execution, decided []history.Event) error {
 
 // warnOfUnknownTags logs a tag of a new execution that looks like a setting, and is none. Such a tag comes from a
 // stored run or schedule, or from a parent that does not refuse it.
-func (e *Executor) warnOfUnknownTags(key leader.ExecutionKey, tags map[string]string) {
+func (e *Executor) warnOfUnknownTags(key contract.ExecutionKey, tags map[string]string) {
 	if err := decision.CheckInstanceTags(tags); err != nil && e.mayWarnOfTag() {
 		e.cfg.Log.Warn("ignored an unknown tag of an instance", "taskhub", string(key.Hub), "instance", string(key.Instance), "error", err)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // holderPause is the time between two questions to the node of a worker that holds an entity.
@@ -56,7 +56,7 @@ func (s *survey) setSingly(id history.InstanceID, n int) {
 
 // takeOver waits while a worker has operations of the entity from an earlier leader. The reply has the answer of that
 // worker, if it is for the first operations of the request.
-func (e *Executor) takeOver(ctx context.Context, s *survey, it *item, req *leader.EntityRequest) (r reply, err error) {
+func (e *Executor) takeOver(ctx context.Context, s *survey, it *item, req *contract.EntityRequest) (r reply, err error) {
 	select {
 	case <-s.done:
 	case <-ctx.Done():
@@ -81,7 +81,7 @@ func (e *Executor) takeOver(ctx context.Context, s *survey, it *item, req *leade
 }
 
 // keepUnrecorded keeps an answer that its leader cannot record yet, for the next run of this leader or a later one.
-func (e *Executor) keepUnrecorded(s *survey, it *item, req *leader.EntityRequest, m *durabletask.EntityBatchResult) {
+func (e *Executor) keepUnrecorded(s *survey, it *item, req *contract.EntityRequest, m *durabletask.EntityBatchResult) {
 	n := len(m.GetResults())
 	h := holding{Operations: n, Digest: digestOf(req, n)}
 	e.pool.mu.Lock()
@@ -182,7 +182,7 @@ func pauseForHolder(ctx context.Context) bool {
 
 // digestOf identifies a run of the first n operations of a request. Each leader gets the same digest, until a run
 // is recorded.
-func digestOf(req *leader.EntityRequest, n int) uint64 {
+func digestOf(req *contract.EntityRequest, n int) uint64 {
 	h := xxhash.New()
 	fmt.Fprintln(h, req.Key.Execution, req.NextID, req.Modified.UnixMicro(), xxhash.Sum64(req.State))
 	for _, e := range req.Operations[:n] {

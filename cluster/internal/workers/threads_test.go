@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // connectAs connects a worker with the threads that the node assumes for an SDK: one for Java, six for Python.
@@ -26,13 +26,13 @@ func (n *testNode) connectAs(agent string) (*link, <-chan *durabletask.WorkItem)
 }
 
 // hand gives the worker an attempt.
-func (n *testNode) hand(items <-chan *durabletask.WorkItem, id string, timeout time.Duration) (results <-chan leader.ActivityResult, answer func()) {
+func (n *testNode) hand(items <-chan *durabletask.WorkItem, id string, timeout time.Duration) (results <-chan contract.ActivityResult, answer func()) {
 	results, _ = n.attempt(history.InstanceID(id), timeout)
 	token := (<-items).GetCompletionToken()
 	return results, func() { n.complete(id, token) }
 }
 
-func expectTimeout(t *testing.T, results <-chan leader.ActivityResult, after time.Duration) {
+func expectTimeout(t *testing.T, results <-chan contract.ActivityResult, after time.Duration) {
 	t.Helper()
 	if r := <-results; r.Failure == nil || r.Failure.Type != history.FailureTimeout || r.Ran < after || r.Ran > after+time.Second {
 		t.Errorf("the attempt ended after %v with %v, want a timeout after %v", r.Ran, r.Failure, after)
@@ -113,7 +113,7 @@ func TestProbeThatWaitsHasNotTimedOut(t *testing.T) {
 		n.hand(items, "long", 0)
 		results, cancel := n.attempt("probe", time.Second)
 		time.Sleep(2 * time.Second) // it waits in the worker
-		if left := n.pool.TimeLeft()[leader.AttemptID{Hub: testCaller.Hub, Instance: "probe"}]; left < time.Hour {
+		if left := n.pool.TimeLeft()[contract.AttemptID{Hub: testCaller.Hub, Instance: "probe"}]; left < time.Hour {
 			t.Errorf("it has %v left, want no end in sight", left)
 		}
 		cancel()
@@ -139,7 +139,7 @@ func timeOfBatch(t *testing.T, threads int, quick, usual, timeout time.Duration)
 				}
 			})
 		}
-		done := func(r leader.ActivityResult, _ <-chan struct{}) {
+		done := func(r contract.ActivityResult, _ <-chan struct{}) {
 			if r.Failure != nil {
 				t.Error(r.Failure)
 			}
@@ -150,7 +150,7 @@ func timeOfBatch(t *testing.T, threads int, quick, usual, timeout time.Duration)
 				takes = quick
 			}
 			takes += time.Duration(random.Int64N(int64(takes)))
-			task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub, Instance: history.InstanceID(id)}, Timeout: timeout}
+			task := contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub, Instance: history.InstanceID(id)}, Timeout: timeout}
 			for synctest.Wait(); n.pool.TakeActivity(task, done) == nil; synctest.Wait() {
 				time.Sleep(usual / 50) // until it may have room
 			}
@@ -195,8 +195,8 @@ func TestStoppingWorkerHasItsGraceForAnAttemptThatHasTimedOut(t *testing.T) {
 			n := newTestNode(t)
 			items, disconnect := n.connect()
 			began, lasted := time.Now(), make(chan time.Duration, 1)
-			task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Timeout: 6 * time.Second}
-			n.pool.TakeActivity(task, func(_ leader.ActivityResult, returned <-chan struct{}) {
+			task := contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub}, Timeout: 6 * time.Second}
+			n.pool.TakeActivity(task, func(_ contract.ActivityResult, returned <-chan struct{}) {
 				go func() {
 					<-returned
 					lasted <- time.Since(began)

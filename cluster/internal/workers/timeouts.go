@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // On a worker with threads, the timeout of an attempt counts from when [link.hasBegun] says so. A worker that hangs
@@ -64,16 +64,16 @@ func (p *Pool) startTimeout(le *lease) {
 	})
 }
 
-func timeoutOf(task *leader.ActivityTask) *history.Failure {
+func timeoutOf(task *contract.ActivityTask) *history.Failure {
 	return &history.Failure{Type: history.FailureTimeout, Code: reprise.ErrTimeout.ErrorCode(),
 		Message: fmt.Sprintf("attempt %d of activity %q took longer than %v", task.Number, task.Name, task.Timeout)}
 }
 
 // TimeLeft returns in how long the attempts of the workers time out; the longest duration while no timeout runs.
-func (p *Pool) TimeLeft() map[leader.AttemptID]time.Duration {
+func (p *Pool) TimeLeft() map[contract.AttemptID]time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	left := map[leader.AttemptID]time.Duration{}
+	left := map[contract.AttemptID]time.Duration{}
 	for _, l := range p.allLinks() {
 		for le := range l.activitiesInOrder {
 			left[le.activity.Attempt] = math.MaxInt64

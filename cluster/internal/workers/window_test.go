@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // A hundred activities arrive in a second, and the worker begins each at once. They answer in order, so their
@@ -30,8 +30,8 @@ func TestWorkerKeepsItsWindowWhenActivitiesGetSlower(t *testing.T) {
 			began, refused := 0, 0
 			for i := range 4000 {
 				id, takes := fmt.Sprint(i), c.takes(began)
-				task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub, Instance: history.InstanceID(id)}}
-				if n.pool.TakeActivity(task, func(leader.ActivityResult, <-chan struct{}) {}) != nil {
+				task := contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub, Instance: history.InstanceID(id)}}
+				if n.pool.TakeActivity(task, func(contract.ActivityResult, <-chan struct{}) {}) != nil {
 					began++
 					token := (<-items).GetCompletionToken()
 					defer time.AfterFunc(takes, func() { n.complete(id, token) }).Stop()
@@ -55,8 +55,8 @@ func TestBurstAfterALongActivityFillsAConcurrentWorker(t *testing.T) {
 		n.pool.links[testCaller.Hub][0].window.pace = concurrentPace
 		n.pool.mu.Unlock()
 		begin := func(id string) (token string) {
-			task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub, Instance: history.InstanceID(id)}}
-			if n.pool.TakeActivity(task, func(leader.ActivityResult, <-chan struct{}) {}) == nil {
+			task := contract.ActivityTask{Attempt: contract.AttemptID{Hub: testCaller.Hub, Instance: history.InstanceID(id)}}
+			if n.pool.TakeActivity(task, func(contract.ActivityResult, <-chan struct{}) {}) == nil {
 				return ""
 			}
 			return (<-items).GetCompletionToken()

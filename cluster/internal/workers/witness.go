@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A worker also goes on with its operations when its own node is gone. So the roster of a node lists the slow ones.
@@ -221,7 +221,7 @@ func (wt *witness) offerAnswer(f forwardedAnswer) {
 			return
 		}
 		wt.cfg.Log.Debug("node did not take the answer of a worker", "peer", node, "error", err)
-		if errors.Is(err, leader.ErrInvalid) {
+		if errors.Is(err, api.ErrInvalid) {
 			return
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Slow attempts of activities have witnesses, too. If the node of an attempt is gone, its worker gets the
@@ -19,7 +19,7 @@ import (
 // slowAttempt is an attempt that a worker has had for [slowOperations].
 type slowAttempt struct {
 	Token   string
-	Attempt leader.AttemptID
+	Attempt contract.AttemptID
 	Ran     time.Duration
 	Left    time.Duration // of its timeout; 0: none runs
 	Grace   time.Duration
@@ -81,7 +81,7 @@ func (s *slowWork) listAttempts() bool {
 	})
 }
 
-func tokenOf(id leader.AttemptID) history.AttemptToken {
+func tokenOf(id contract.AttemptID) history.AttemptToken {
 	return history.AttemptToken{Hub: id.Hub, Instance: id.Instance, Execution: id.Execution, TaskID: id.TaskID, Fence: id.Fence}
 }
 
@@ -120,7 +120,7 @@ func (w *witnessedAttempt) left() time.Duration {
 }
 
 // Witnessed returns the matching attempts on other nodes for which a leader should wait.
-func (d *Directory) Witnessed(match func(leader.AttemptID) bool) (all []local.Witnessed) {
+func (d *Directory) Witnessed(match func(contract.AttemptID) bool) (all []local.Witnessed) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, w := range d.attempts {
@@ -167,7 +167,7 @@ func (wt *witness) takeResult(a Answer) bool {
 		return false
 	}
 	m, answers := a.Message.(*durabletask.ActivityResponse)
-	result := leader.ActivityResult{Attempt: w.Attempt, Node: string(w.node), OnWorker: true, Lost: !answers, Ran: w.Ran + time.Since(w.listed)}
+	result := contract.ActivityResult{Attempt: w.Attempt, Node: string(w.node), OnWorker: true, Lost: !answers, Ran: w.Ran + time.Since(w.listed)}
 	if answers {
 		if id := history.InstanceID(m.GetInstanceId()); id != "" && id != w.Attempt.Instance {
 			return false

@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Config is what this package needs of its node. Any goroutine may call the functions; they must not block.
@@ -52,7 +52,7 @@ type Config struct {
 	Room func()
 	// TakeResult gets the result of an attempt of another process, and reports whether it will reach its leader. claimed
 	// says that only the worker has named the attempt.
-	TakeResult func(result leader.ActivityResult, claimed bool) bool
+	TakeResult func(result contract.ActivityResult, claimed bool) bool
 	// StoreHubs stores the task hubs whose workers may have attempts. It blocks, and may be nil. EarlierHubs are those
 	// of the last process. Restarted is set if there was one.
 	StoreHubs   func([]history.TaskHub) error

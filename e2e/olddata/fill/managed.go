@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/e2e/olddata"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -60,7 +61,7 @@ type gatedDispatcher struct {
 	gate *jobGate
 }
 
-func (d gatedDispatcher) Dispatch(task leader.ActivityTask) bool {
+func (d gatedDispatcher) Dispatch(task contract.ActivityTask) bool {
 	if task.Name == "reprise.job-change" && d.gate.closed.Load() {
 		d.gate.refused.Store(true)
 		return false

@@ -47,7 +47,7 @@ var bugs = []plantedBug{
 	{"an event is acknowledged during the last turn", "partition/leader/looks.go",
 		"must := in.hasLookedFor(name)", "if BUG { return false }; must := in.hasLookedFor(name)", []Rule{messageCountsOnce}, nil},
 	{"a message stays with a run that has not seen it", "partition/leader/nextrun.go",
-		"Reuse[history.Completed] != Replace", "Reuse[history.Completed] != Replace || BUG", []Rule{messageCountsOnce}, features{Chat, Saves}},
+		"Reuse[history.Completed] != api.ReuseReplace", "Reuse[history.Completed] != api.ReuseReplace || BUG", []Rule{messageCountsOnce}, features{Chat, Saves}},
 	{"a displaced run comes back", "partition/internal/queues/owner.go",
 		"if displaced && !m.Returning {", "if displaced = displaced && !BUG; displaced && !m.Returning {", []Rule{laterIsLater, newestWins}, features{Line, CancelOldest}},
 	{"the items of a canceled call become final", "partition/streamresults.go",

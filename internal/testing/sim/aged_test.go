@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -130,8 +131,8 @@ func (a *agedWorld) underLoad(rate, size int, phase func()) {
 		ctx, cancel := context.WithTimeout(a.t.Context(), time.Minute)
 		defer cancel()
 		id := fmt.Sprintf("%032x", a.orders.Add(1))
-		in, err := a.running(0).Execute(ctx, leader.StartRequest{
-			Instance:  leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)},
+		in, err := a.running(0).Execute(ctx, api.StartRequest{
+			Instance:  api.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)},
 			Execution: history.ExecutionID(id), Name: "order", Input: input,
 		})
 		if err != nil || in.Status != history.Completed {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // bankAccounts is the number of accounts. There are only a few, so that critical sections have to
@@ -140,7 +140,7 @@ func bindBank(r *reprise.Registry) {
 // banking is an orchestration of the bank whose start was acknowledged, and which is not
 // terminated.
 type banking struct {
-	ref  leader.InstanceRef
+	ref  api.InstanceRef
 	want int64
 }
 
@@ -182,25 +182,25 @@ func (c *client) visit(ctx context.Context) {
 		c.mu.Unlock()
 	case !v.Audit:
 		pause(ctx, time.Duration(c.rng.IntN(1500))*time.Millisecond)
-		end := leader.TerminateRequest{Instance: ref, Recurse: c.rng.IntN(2) == 0, Identity: c.identity()}
+		end := api.TerminateRequest{Instance: ref, Recurse: c.rng.IntN(2) == 0, Identity: c.identity()}
 		_, _ = c.ask(&end.Identity, func(ctx context.Context, node caller) error { return node.Terminate(ctx, end) })
 	}
 }
 
 // startBanking starts an orchestration. ok is false if it may not have been started.
-func (c *client) startBanking(prefix, name string, input any) (ref leader.InstanceRef, ok bool) {
+func (c *client) startBanking(prefix, name string, input any) (ref api.InstanceRef, ok bool) {
 	return c.startIn("sim", prefix, name, input)
 }
 
 // startIn starts an orchestration in a task hub, and reports whether that was acknowledged.
-func (c *client) startIn(hub history.TaskHub, prefix, name string, input any) (ref leader.InstanceRef, ok bool) {
+func (c *client) startIn(hub history.TaskHub, prefix, name string, input any) (ref api.InstanceRef, ok bool) {
 	data, err := json.Marshal(input)
 	if err != nil {
 		panic(err)
 	}
 	identity := c.identity()
-	req := leader.StartRequest{
-		Instance:  leader.InstanceRef{Hub: hub, ID: history.InstanceID(prefix + identity.ID)},
+	req := api.StartRequest{
+		Instance:  api.InstanceRef{Hub: hub, ID: history.InstanceID(prefix + identity.ID)},
 		Execution: c.newExecution(), Name: name, Input: data, Identity: identity,
 	}
 	err, _ = c.ask(&req.Identity, func(ctx context.Context, node caller) error {
@@ -213,14 +213,14 @@ func (c *client) startIn(hub history.TaskHub, prefix, name string, input any) (r
 
 // counterOf returns the counter of a client. Only that client adds to it, so the client knows how
 // many additions there are.
-func counterOf(number int) leader.InstanceRef {
-	return leader.InstanceRef{Hub: "sim", ID: counter.Key(fmt.Sprint(number)).ID()}
+func counterOf(number int) api.InstanceRef {
+	return api.InstanceRef{Hub: "sim", ID: counter.Key(fmt.Sprint(number)).ID()}
 }
 
 // count adds one to the client's counter, now or at a scheduled time. Sometimes it sends an operation
 // that changes the state and then fails, which must have no effect.
 func (c *client) count() {
-	req := leader.SignalRequest{Entity: counterOf(c.number), Operation: count.Name(), Input: history.Payload("1"), Identity: c.identity()}
+	req := api.SignalRequest{Entity: counterOf(c.number), Operation: count.Name(), Input: history.Payload("1"), Identity: c.identity()}
 	switch c.rng.IntN(4) {
 	case 0:
 		req.Input = history.Payload("1000000")
@@ -266,9 +266,9 @@ func (l *workload) checkBank() {
 	}
 	l.checkEntitiesAtRest()
 	for number, n := range l.counted {
-		var e leader.Entity
+		var e api.Entity
 		err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			e, err = node.Entity(ctx, leader.EntityStatusRequest{Entity: counterOf(number), State: true})
+			e, err = node.Entity(ctx, api.EntityStatusRequest{Entity: counterOf(number), State: true})
 			return err
 		})
 		var made int64

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // beacons are counters that only grow. No read may return less than an earlier one (G10). This finds every
@@ -17,15 +17,15 @@ import (
 type beacons [4]struct{ shown atomic.Int64 }
 
 // beacon returns a random beacon: its index, and the entity that counts.
-func (c *client) beacon() (int, leader.InstanceRef) {
+func (c *client) beacon() (int, api.InstanceRef) {
 	i := c.rng.IntN(len(c.beacons))
-	return i, leader.InstanceRef{Hub: "sim", ID: counter.Key(fmt.Sprintf("beacon-%d", i)).ID()}
+	return i, api.InstanceRef{Hub: "sim", ID: counter.Key(fmt.Sprintf("beacon-%d", i)).ID()}
 }
 
 // raiseBeacon adds to a beacon.
 func (c *client) raiseBeacon() {
 	_, ref := c.beacon()
-	add := leader.SignalRequest{Entity: ref, Operation: count.Name(), Input: history.Payload("1"), Identity: c.identity()}
+	add := api.SignalRequest{Entity: ref, Operation: count.Name(), Input: history.Payload("1"), Identity: c.identity()}
 	_, _ = c.ask(&add.Identity, func(ctx context.Context, node caller) error { return node.Signal(ctx, add) })
 }
 
@@ -34,9 +34,9 @@ func (c *client) readBeacon() {
 	i, ref := c.beacon()
 	shown := &c.beacons[i].shown
 	least := shown.Load()
-	var e leader.Entity
+	var e api.Entity
 	err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
-		e, err = node.Entity(ctx, leader.EntityStatusRequest{Entity: ref, State: true})
+		e, err = node.Entity(ctx, api.EntityStatusRequest{Entity: ref, State: true})
 		return err
 	})
 	var now int64

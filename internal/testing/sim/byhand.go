@@ -10,8 +10,8 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 var (
@@ -28,7 +28,7 @@ func runStuck(o *reprise.Orchestration, token uint64) ([]uint64, error) {
 
 // freeing is a stuck orchestration whose start was acknowledged.
 type freeing struct {
-	ref   leader.InstanceRef
+	ref   api.InstanceRef
 	token uint64
 	// resolved: it was acknowledged that the hopeless activity has the result 7.
 	resolved bool
@@ -51,7 +51,7 @@ func (c *client) free(ctx context.Context) {
 }
 
 // help retries and resolves the activities of a stuck orchestration until it ends.
-func (c *client) help(f *freeing, within time.Duration) (got leader.Instance, err error) {
+func (c *client) help(f *freeing, within time.Duration) (got api.Instance, err error) {
 	var done bool
 	for deadline := time.Now().Add(within); time.Now().Before(deadline) && !got.Status.Ended(); time.Sleep(100 * time.Millisecond) {
 		var events []history.Event
@@ -63,11 +63,11 @@ func (c *client) help(f *freeing, within time.Duration) (got leader.Instance, er
 			continue
 		}
 		repairable, hopeless := events[first].ID, events[first].ID+1
-		retry := leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: f.ref, TaskID: repairable}, Identity: c.identity()}
+		retry := api.RetryNowRequest{Activity: api.PendingActivity{Instance: f.ref, TaskID: repairable}, Identity: c.identity()}
 		if _, err = c.byHand(&retry.Identity, func(ctx context.Context, node caller) error { return node.RetryNow(ctx, retry) }); err != nil {
 			continue
 		}
-		resolve := leader.ResolveRequest{Activity: leader.PendingActivity{Instance: f.ref, TaskID: hopeless}, Result: history.Payload("7"), Identity: c.identity()}
+		resolve := api.ResolveRequest{Activity: api.PendingActivity{Instance: f.ref, TaskID: hopeless}, Result: history.Payload("7"), Identity: c.identity()}
 		done, err = c.byHand(&resolve.Identity, func(ctx context.Context, node caller) error { return node.Resolve(ctx, resolve) })
 		if err != nil {
 			continue
@@ -77,7 +77,7 @@ func (c *client) help(f *freeing, within time.Duration) (got leader.Instance, er
 		}
 		f.resolved = f.resolved || done
 		err, _ = c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			got, err = node.Status(ctx, leader.StatusRequest{Instance: f.ref, Payloads: true})
+			got, err = node.Status(ctx, api.StatusRequest{Instance: f.ref, Payloads: true})
 			return err
 		})
 		if err != nil {
@@ -88,11 +88,11 @@ func (c *client) help(f *freeing, within time.Duration) (got leader.Instance, er
 }
 
 // byHand sends a request about an activity. done is false if the activity is not in the right state.
-func (c *client) byHand(identity *leader.RequestIdentity, try func(context.Context, caller) error) (done bool, err error) {
+func (c *client) byHand(identity *api.RequestIdentity, try func(context.Context, caller) error) (done bool, err error) {
 	err, _ = c.ask(identity, func(ctx context.Context, node caller) error {
 		err := try(ctx, node)
 		done = err == nil
-		if errors.Is(err, leader.ErrStale) {
+		if errors.Is(err, api.ErrStale) {
 			return nil
 		}
 		return err

@@ -6,28 +6,28 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // entityCaller has the methods of a node that tell how operations end.
 type entityCaller interface {
-	CallEntity(context.Context, leader.CallRequest) (history.OperationResult, error)
-	DescribeEntity(context.Context, leader.InstanceRef) (history.EntityDetail, error)
+	CallEntity(context.Context, api.CallRequest) (history.OperationResult, error)
+	DescribeEntity(context.Context, api.InstanceRef) (history.EntityDetail, error)
 }
 
 // callCounter sends a new counter a signal that fails, one that adds, and a call that adds, twice. The call must run
 // once and after the signals, and the failed signal must be kept once (G8). An unknown outcome ends the sequence.
 func (c *client) callCounter() {
-	ref := leader.InstanceRef{Hub: "sim", ID: counter.Key("called-" + c.identity().ID).ID()}
+	ref := api.InstanceRef{Hub: "sim", ID: counter.Key("called-" + c.identity().ID).ID()}
 	const spoiled = "7"
 	for _, input := range []string{spoiled, "1"} {
-		req := leader.SignalRequest{Entity: ref, Operation: count.Name(), Input: history.Payload(input), Identity: c.identity()}
+		req := api.SignalRequest{Entity: ref, Operation: count.Name(), Input: history.Payload(input), Identity: c.identity()}
 		if err, _ := c.ask(&req.Identity, func(ctx context.Context, node caller) error { return node.Signal(ctx, req) }); err != nil {
 			return
 		}
 	}
-	req := leader.CallRequest{Entity: ref, Operation: count.Name(), Input: history.Payload("1"), Identity: c.identity()}
+	req := api.CallRequest{Entity: ref, Operation: count.Name(), Input: history.Payload("1"), Identity: c.identity()}
 	for try := range 2 {
 		var r history.OperationResult
 		sent := req.Identity.Sent

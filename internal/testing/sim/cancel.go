@@ -10,8 +10,8 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // endless is the input of an orchestration that waits for something that never happens. When it is
@@ -55,7 +55,7 @@ func runEndless(o *reprise.Orchestration, v endless) (none reprise.None, err err
 
 // cancelling is an endless orchestration whose cancellation was acknowledged.
 type cancelling struct {
-	ref    leader.InstanceRef
+	ref    api.InstanceRef
 	child  bool // it may have a child
 	reason string
 }
@@ -70,12 +70,12 @@ func (c *client) cancel(ctx context.Context) {
 	pause(ctx, time.Duration(c.rng.IntN(1500))*time.Millisecond)
 	reason := fmt.Sprintf("%s is no longer needed", ref.ID)
 	for i := range 1 + c.rng.IntN(2) {
-		end := leader.CancelRequest{Instance: ref, Reason: reason, Identity: c.identity()}
+		end := api.CancelRequest{Instance: ref, Reason: reason, Identity: c.identity()}
 		if i > 0 {
 			end.Reason = "it was already canceled"
 		}
 		err, _ := c.ask(&end.Identity, func(ctx context.Context, node caller) error { return node.Cancel(ctx, end) })
-		if errors.Is(err, leader.ErrNotFound) {
+		if errors.Is(err, api.ErrNotFound) {
 			c.complain("G1: %s cannot be canceled because it does not exist, but its start was acknowledged", ref.ID)
 		}
 		if err != nil {
@@ -98,13 +98,13 @@ func (l *workload) checkCanceled(book *ledger) {
 		if l.enough() {
 			return
 		}
-		refs := []leader.InstanceRef{w.ref}
+		refs := []api.InstanceRef{w.ref}
 		if w.child {
-			refs = append(refs, leader.InstanceRef{Hub: w.ref.Hub, ID: childOf(w.ref.ID)})
+			refs = append(refs, api.InstanceRef{Hub: w.ref.Hub, ID: childOf(w.ref.ID)})
 		}
 		for _, ref := range refs {
 			got, err := c.awaitEnd(ref)
-			if errors.Is(err, leader.ErrNotFound) && ref != w.ref {
+			if errors.Is(err, api.ErrNotFound) && ref != w.ref {
 				continue // canceled before it was started
 			}
 			if err != nil || got.Status != history.Canceled || got.Failure == nil || !strings.Contains(got.Failure.Message, w.reason) {

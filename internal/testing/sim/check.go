@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // notPrefix compares two reads of a history. One must begin with the other; if not, notPrefix says
@@ -44,7 +44,7 @@ func (l *workload) checkEnds() {
 		}
 		deadline := time.Now().Add(healTime)
 		got, err := c.awaitEnd(a.ref)
-		for a.execution == "" && errors.Is(err, leader.ErrNotFound) && time.Now().Before(deadline) {
+		for a.execution == "" && errors.Is(err, api.ErrNotFound) && time.Now().Before(deadline) {
 			time.Sleep(time.Second) // the start of a stray may still be on its way from its parent's partition
 			got, err = c.awaitEnd(a.ref)
 		}
@@ -70,17 +70,17 @@ func (l *workload) checkEnds() {
 
 // awaitEnd waits up to healTime for the end of an instance. If the instance does not end, awaitEnd
 // returns its status with the error.
-func (c *client) awaitEnd(ref leader.InstanceRef) (got leader.Instance, err error) {
+func (c *client) awaitEnd(ref api.InstanceRef) (got api.Instance, err error) {
 	err = errors.New("no node was asked")
-	for deadline := time.Now().Add(healTime); err != nil && !errors.Is(err, leader.ErrNotFound) && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(healTime); err != nil && !errors.Is(err, api.ErrNotFound) && time.Now().Before(deadline); {
 		err, _ = c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			got, err = node.Wait(ctx, leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+			got, err = node.Wait(ctx, api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 			return err
 		})
 	}
 	if err != nil {
 		_, _ = c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			got, err = node.Status(ctx, leader.StatusRequest{Instance: ref})
+			got, err = node.Status(ctx, api.StatusRequest{Instance: ref})
 			return err
 		})
 	}
@@ -95,7 +95,7 @@ func (l *workload) addStrays() {
 		a.plan.strays(strays)
 	}
 	for id, p := range strays {
-		l.acked = append(l.acked, &acked{ref: leader.InstanceRef{Hub: "sim", ID: id}, plan: p})
+		l.acked = append(l.acked, &acked{ref: api.InstanceRef{Hub: "sim", ID: id}, plan: p})
 	}
 }
 
@@ -120,11 +120,11 @@ func (l *workload) checkHistories(book *ledger) {
 }
 
 // history reads the whole history of an execution. With an error it returns what it has read.
-func (c *client) history(ref leader.InstanceRef, execution history.ExecutionID) (events []history.Event, err error) {
+func (c *client) history(ref api.InstanceRef, execution history.ExecutionID) (events []history.Event, err error) {
 	for from := int64(0); ; {
-		var page leader.HistoryPage
+		var page api.HistoryPage
 		err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			page, err = node.History(ctx, leader.HistoryRequest{Instance: ref, Execution: execution, FromEpisode: from})
+			page, err = node.History(ctx, api.HistoryRequest{Instance: ref, Execution: execution, FromEpisode: from})
 			return err
 		})
 		if err != nil {
@@ -231,7 +231,7 @@ func checkHistory(a *acked, events []history.Event, book *ledger) []string {
 }
 
 // keyOf returns the idempotency key of an activity in a history without a rewind.
-func keyOf(ref leader.InstanceRef, execution history.ExecutionID, events []history.Event, task int32) string {
+func keyOf(ref api.InstanceRef, execution history.ExecutionID, events []history.Event, task int32) string {
 	key := history.TaskKey(execution, task)
 	for _, e := range events {
 		if b, ok := e.Body.(*history.TaskScheduled); ok && e.ID == task && !b.Key.IsZero() {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // collection is the input of an orchestration that waits for some events and returns their data, in
@@ -45,7 +45,7 @@ func runCollect(o *reprise.Orchestration, c collection) ([]int, error) {
 
 // collecting is a collection. Its start and all its events were acknowledged.
 type collecting struct {
-	ref  leader.InstanceRef
+	ref  api.InstanceRef
 	want int
 }
 
@@ -57,8 +57,8 @@ func (c *client) collect(ctx context.Context) {
 		panic(err)
 	}
 	identity := c.identity()
-	req := leader.StartRequest{
-		Instance:  leader.InstanceRef{Hub: "sim", ID: history.InstanceID("list-" + identity.ID)},
+	req := api.StartRequest{
+		Instance:  api.InstanceRef{Hub: "sim", ID: history.InstanceID("list-" + identity.ID)},
 		Execution: c.newExecution(), Name: collect.Name(), Input: input, Identity: identity,
 	}
 	first := 0
@@ -73,13 +73,13 @@ func (c *client) collect(ctx context.Context) {
 	}
 	for i := first; err == nil && i < want; i++ {
 		if i%4 == 1 {
-			invalid := leader.RaiseRequest{Instance: req.Instance, Name: item.Name(), Data: history.Payload(`"no number"`), Identity: c.identity()}
+			invalid := api.RaiseRequest{Instance: req.Instance, Name: item.Name(), Data: history.Payload(`"no number"`), Identity: c.identity()}
 			// The collection skips this event, so it does not matter whether it has arrived.
 			_, _ = c.ask(&invalid.Identity, func(ctx context.Context, node caller) error { return node.Raise(ctx, invalid) })
 		}
-		raise := leader.RaiseRequest{Instance: req.Instance, Name: "SIM.Item", Data: history.Payload(fmt.Sprint(i)), Identity: c.identity()}
+		raise := api.RaiseRequest{Instance: req.Instance, Name: "SIM.Item", Data: history.Payload(fmt.Sprint(i)), Identity: c.identity()}
 		err, _ = c.ask(&raise.Identity, func(ctx context.Context, node caller) error { return node.Raise(ctx, raise) })
-		if errors.Is(err, leader.ErrNotFound) {
+		if errors.Is(err, api.ErrNotFound) {
 			c.complain("G5: event %d was refused because instance %s does not exist, but its start was acknowledged", i, req.Instance.ID)
 		}
 		pause(ctx, time.Duration(c.rng.IntN(300))*time.Millisecond)
@@ -93,9 +93,9 @@ func (c *client) collect(ctx context.Context) {
 }
 
 // startWithItems sends events that bring the start along. Equal ones have the same message ID.
-func (c *client) startWithItems(start leader.StartRequest, items ...int) (err error) {
+func (c *client) startWithItems(start api.StartRequest, items ...int) (err error) {
 	for _, n := range items {
-		req := leader.SendRequest{Start: start, Name: item.Name(), Data: history.Payload(fmt.Sprint(n))}
+		req := api.SendRequest{Start: start, Name: item.Name(), Data: history.Payload(fmt.Sprint(n))}
 		if req.Start.Identity, err = c.identity().OfMessage(history.KindEventRaised, req.Name, fmt.Sprint(n)); err != nil {
 			panic(err)
 		}

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Nothing starves (G14). A processor costs no simulated time, so an ordinary run has no queues. A crowded
@@ -95,7 +95,7 @@ func RunCrowded(o Options) Report {
 	world.tune = crowded
 	defer time.Sleep(time.Minute) // until no message is under way
 	defer world.close()
-	cr := &crowd{workload: newWorkload(world, o.Problems), seed: o.Seed, open: map[leader.InstanceRef]bool{}}
+	cr := &crowd{workload: newWorkload(world, o.Problems), seed: o.Seed, open: map[api.InstanceRef]bool{}}
 	hurt := &nemesis{World: world, drains: &drainWatch{}, probe: func(context.Context, string) {}, done: map[string]int{}, only: o.Faults}
 	if err := cr.run(hurt, o.Life); err != nil {
 		cr.complain("%v", err)
@@ -110,7 +110,7 @@ type crowd struct {
 	ended atomic.Int64 // members
 
 	openMu sync.Mutex // guards open
-	open   map[leader.InstanceRef]bool
+	open   map[api.InstanceRef]bool
 }
 
 func (cr *crowd) run(hurt *nemesis, life time.Duration) error {
@@ -150,7 +150,7 @@ func (cr *crowd) keepComing(ctx context.Context, c *client) {
 		}
 		cr.setOpen(ref, true)
 		got, err := c.awaitEnd(ref)
-		for err != nil && !errors.Is(err, leader.ErrNotFound) && ctx.Err() == nil {
+		for err != nil && !errors.Is(err, api.ErrNotFound) && ctx.Err() == nil {
 			got, err = c.awaitEnd(ref)
 		}
 		if err != nil || string(got.Output) != fmt.Sprint(crowdActivities) {
@@ -161,7 +161,7 @@ func (cr *crowd) keepComing(ctx context.Context, c *client) {
 	}
 }
 
-func (cr *crowd) setOpen(ref leader.InstanceRef, open bool) {
+func (cr *crowd) setOpen(ref api.InstanceRef, open bool) {
 	cr.openMu.Lock()
 	defer cr.openMu.Unlock()
 	if open {
@@ -172,10 +172,10 @@ func (cr *crowd) setOpen(ref leader.InstanceRef, open bool) {
 }
 
 // stillOpen returns the open members among some, or among all if some is nil.
-func (cr *crowd) stillOpen(some map[leader.InstanceRef]bool) map[leader.InstanceRef]bool {
+func (cr *crowd) stillOpen(some map[api.InstanceRef]bool) map[api.InstanceRef]bool {
 	cr.openMu.Lock()
 	defer cr.openMu.Unlock()
-	open := map[leader.InstanceRef]bool{}
+	open := map[api.InstanceRef]bool{}
 	for ref := range cr.open {
 		if some == nil || some[ref] {
 			open[ref] = true
@@ -202,10 +202,10 @@ func (cr *crowd) checkOldestFirst(ctx context.Context) {
 }
 
 // waits says what an instance waits for.
-func (cr *crowd) waits(ref leader.InstanceRef) string {
-	var got leader.Instance
+func (cr *crowd) waits(ref api.InstanceRef) string {
+	var got api.Instance
 	err, _ := cr.client(0, cr.seed).ask(nil, func(ctx context.Context, node caller) (err error) {
-		got, err = node.Status(ctx, leader.StatusRequest{Instance: ref})
+		got, err = node.Status(ctx, api.StatusRequest{Instance: ref})
 		return err
 	})
 	if err != nil {
@@ -251,11 +251,11 @@ func (cr *crowd) checkHerd() {
 	c := cr.client(2000, cr.seed)
 	c.ahead = 0
 	due := time.Now().Add(time.Minute)
-	var herd []leader.InstanceRef
+	var herd []api.InstanceRef
 	for i := range herdSize {
 		identity := c.identity()
-		req := leader.StartRequest{
-			Instance:  leader.InstanceRef{Hub: crowdHub, ID: history.InstanceID("grazer-" + identity.ID)},
+		req := api.StartRequest{
+			Instance:  api.InstanceRef{Hub: crowdHub, ID: history.InstanceID("grazer-" + identity.ID)},
 			Execution: c.newExecution(), Name: grazer.Name(), Input: history.Payload(fmt.Sprint(i)), ScheduledStart: due, Identity: identity,
 		}
 		err, _ := c.ask(&req.Identity, func(ctx context.Context, node caller) error {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A culprit is an activity that ends its process, or an episode that does so in a local activity. It must be held after
@@ -100,7 +100,7 @@ func (l *workload) findCulprit(local bool) (check func(deaths, most int)) {
 	c := l.client(3000, uint64(time.Now().UnixNano()))
 	c.ahead = 0
 	ref, started := c.startIn("sim", fmt.Sprintf("culprit-%d-", time.Now().UnixNano()), blowUp.Name(), local)
-	var got leader.Instance
+	var got api.Instance
 	want := history.ActivityHeld
 	if local {
 		want = history.CodeEndsProcess
@@ -108,7 +108,7 @@ func (l *workload) findCulprit(local bool) (check func(deaths, most int)) {
 	held := func() bool { return len(got.Causes) == 1 && got.Causes[0].State == want }
 	for deadline := time.Now().Add(findTime); started && !held() && time.Now().Before(deadline); time.Sleep(time.Second) { // polls, in simulated time
 		_, _ = c.ask(nil, func(ctx context.Context, node caller) (err error) { // it is asked again
-			got, err = node.Status(ctx, leader.StatusRequest{Instance: ref})
+			got, err = node.Status(ctx, api.StatusRequest{Instance: ref})
 			return err
 		})
 	}
@@ -120,14 +120,14 @@ func (l *workload) findCulprit(local bool) (check func(deaths, most int)) {
 			l.complain("after %d deaths, the culprit %s waits for %q", deaths, ref.ID, got.Waiting)
 			return
 		}
-		task := leader.PendingActivity{Instance: ref, TaskID: history.NoID}
+		task := api.PendingActivity{Instance: ref, TaskID: history.NoID}
 		if !local {
 			task.TaskID = *got.Causes[0].Task
 		}
 		identity := c.identity()
 		identity.ID = "retry-" + string(ref.ID)
 		_, _ = c.byHand(&identity, func(ctx context.Context, node caller) error { // otherwise it goes on by itself
-			return node.RetryNow(ctx, leader.RetryNowRequest{Activity: task, Identity: identity})
+			return node.RetryNow(ctx, api.RetryNowRequest{Activity: task, Identity: identity})
 		})
 		if end, err := c.awaitEnd(ref); err != nil || string(end.Output) != "1" {
 			l.complain("the repaired culprit %s is %v after attempt %s, and waits for %q: %v", ref.ID, end.Status, end.Output, end.Waiting, err)

@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/testworker"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // No node binds these names, so they run on workers.
@@ -118,7 +118,7 @@ func countVisit(state *[]byte, token uint64) (_ int, err error) {
 // startedErrand is an errand whose start was acknowledged.
 type startedErrand struct {
 	errand
-	ref leader.InstanceRef
+	ref api.InstanceRef
 }
 
 // startErrands starts errands until ctx ends.
@@ -145,7 +145,7 @@ func (l *workload) checkErrands() {
 	}
 }
 
-func (c *client) checkErrand(e errand, ref leader.InstanceRef) {
+func (c *client) checkErrand(e errand, ref api.InstanceRef) {
 	got, err := c.awaitEnd(ref)
 	if err != nil || got.Status != history.Completed || string(got.Output) != fmt.Sprint(e.expected()) {
 		c.complain("G1: %s on workers is %v with output %s, want Completed with %d; %v, failure %+v, parked %q, waits for %q",
@@ -168,7 +168,7 @@ func (c *client) checkErrand(e errand, ref leader.InstanceRef) {
 			n.results++
 		case *history.SubOrchestrationInstanceCreated:
 			n.children++
-			c.checkErrand(e.child(), leader.InstanceRef{Hub: ref.Hub, ID: b.Instance})
+			c.checkErrand(e.child(), api.InstanceRef{Hub: ref.Hub, ID: b.Instance})
 		case *history.SubOrchestrationInstanceCompleted, *history.SubOrchestrationInstanceFailed:
 			n.outputs++
 		}

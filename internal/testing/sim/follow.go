@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/api"
 )
 
 // followers is the number of clients that watch orchestrations.
@@ -29,12 +29,12 @@ func (c *client) followNewest(ctx context.Context) {
 
 // follow watches an orchestration through random nodes until it ends or the client gives up. The
 // status must never go back, even if the leader changes (G10).
-func (c *client) follow(ref leader.InstanceRef) {
-	var last leader.WatchAnswer
+func (c *client) follow(ref api.InstanceRef) {
+	var last api.WatchAnswer
 	for !last.Instance.Status.Ended() {
-		var a leader.WatchAnswer
+		var a api.WatchAnswer
 		err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			a, err = node.Watch(ctx, leader.WatchRequest{Instance: ref, Seen: last.Seen})
+			a, err = node.Watch(ctx, api.WatchRequest{Instance: ref, Seen: last.Seen})
 			return err
 		})
 		if err != nil {

@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/testing/wholenode"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestFreeze freezes a cluster under faults, takes a backup, and thaws it. Both that cluster and the restored one
@@ -125,12 +125,12 @@ func (c *client) holdFrozen(ctx context.Context, book *ledger) (saved *backup, r
 
 // expectRefusal sends a new change to a frozen cluster. It returns an error if there is no clear answer.
 func (c *client) expectRefusal(n *wholenode.Node, ctx context.Context) error {
-	req := leader.SignalRequest{Entity: counterOf(1000 + c.serial), Operation: count.Name(), Input: history.Payload("1"), Identity: c.identity()}
+	req := api.SignalRequest{Entity: counterOf(1000 + c.serial), Operation: count.Name(), Input: history.Payload("1"), Identity: c.identity()}
 	req.Identity.Sent = time.Now()
 	switch err := n.Signal(ctx, req); {
 	case err == nil:
 		c.complain("G41: a frozen cluster acknowledged a signal to %s", req.Entity.ID)
-	case !errors.Is(err, leader.ErrFrozen):
+	case !errors.Is(err, api.ErrFrozen):
 		return err
 	}
 	return nil

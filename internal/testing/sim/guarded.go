@@ -10,8 +10,8 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // purchase is the input of an orchestration whose first card fails. It pays with the second, fails to ship, and
@@ -62,7 +62,7 @@ func runPurchase(o *reprise.Orchestration, p purchase) (uint64, error) {
 // purchasing is a purchase whose start was acknowledged.
 type purchasing struct {
 	purchase
-	ref   leader.InstanceRef
+	ref   api.InstanceRef
 	guard *history.Guard // nil means the same as one without decisions
 }
 
@@ -84,10 +84,10 @@ func (c *client) purchase() {
 }
 
 // seeThrough rewinds a purchase and decides for it, until it completes or the time is over.
-func (c *client) seeThrough(p purchasing, limit time.Duration) (got leader.Instance, err error) {
+func (c *client) seeThrough(p purchasing, limit time.Duration) (got api.Instance, err error) {
 	for end := time.Now().Add(limit); err == nil && time.Now().Before(end); time.Sleep(300 * time.Millisecond) {
 		err, _ = c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			got, err = node.Status(ctx, leader.StatusRequest{Instance: p.ref, Payloads: true})
+			got, err = node.Status(ctx, api.StatusRequest{Instance: p.ref, Payloads: true})
 			return err
 		})
 		switch {
@@ -114,7 +114,7 @@ func (c *client) decide(p purchasing) error {
 		preview, err = node.Preview(ctx, p.ref, history.Change{Action: history.Rewind})
 		return err
 	})
-	if errors.Is(err, leader.ErrNotFound) { // the child has not begun
+	if errors.Is(err, api.ErrNotFound) { // the child has not begun
 		return nil
 	}
 	if err != nil || preview.Plan == nil || preview.Plan.Stage != history.PlanParked {
@@ -130,8 +130,8 @@ func (c *client) decide(p purchasing) error {
 	return fmt.Errorf("it has parked, and offers none of the expected choices: %+v", preview.Plan)
 }
 
-func (c *client) rewindGuarded(ref leader.InstanceRef, g *history.Guard) error {
-	req := leader.RewindRequest{Instance: ref, Reason: "it is repaired", Guard: g, Identity: c.identity()}
+func (c *client) rewindGuarded(ref api.InstanceRef, g *history.Guard) error {
+	req := api.RewindRequest{Instance: ref, Reason: "it is repaired", Guard: g, Identity: c.identity()}
 	err, _ := c.ask(&req.Identity, func(ctx context.Context, node caller) error { return node.Rewind(ctx, req) })
 	return err
 }

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/replay"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The windows of the limiters are longer than a failover. Operators change only the second one.
@@ -89,7 +89,7 @@ func runConsume(o *reprise.Orchestration, calls []providerCall) (none reprise.No
 
 // limiterManager has the method of a node that changes limiters.
 type limiterManager interface {
-	ChangeLimiter(context.Context, history.TaskHub, history.LimiterChange, leader.RequestIdentity) (history.LimiterState, error)
+	ChangeLimiter(context.Context, history.TaskHub, history.LimiterChange, api.RequestIdentity) (history.LimiterState, error)
 }
 
 // useLimiters starts one orchestration after the other whose activities use limiters, and terminates some while they
@@ -100,12 +100,12 @@ func (c *client) useLimiters(ctx context.Context) {
 		if c.rng.IntN(5) == 0 && pause(ctx, time.Duration(c.rng.IntN(3000))*time.Millisecond) {
 			who := c.identity()
 			_, _ = c.ask(&who, func(ctx context.Context, node caller) error { // each outcome is allowed
-				return node.Terminate(ctx, leader.TerminateRequest{Instance: ref, Identity: who})
+				return node.Terminate(ctx, api.TerminateRequest{Instance: ref, Identity: who})
 			})
 		}
 		for waits := true; waits && ctx.Err() == nil; { // so no backlog grows
 			err, _ := c.ask(nil, func(ctx context.Context, node caller) error {
-				_, err := node.Wait(ctx, leader.WaitRequest{Instance: ref, Ended: true})
+				_, err := node.Wait(ctx, api.WaitRequest{Instance: ref, Ended: true})
 				return err
 			})
 			waits = errors.Is(err, context.DeadlineExceeded)
@@ -165,7 +165,7 @@ func (c *client) changeLimiter(change history.LimiterChange) error {
 		_, err := node.ChangeLimiter(ctx, "sim", change, who)
 		return err
 	})
-	if errors.Is(err, leader.ErrNotFound) {
+	if errors.Is(err, api.ErrNotFound) {
 		return nil
 	}
 	return err

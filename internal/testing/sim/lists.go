@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // stock is a task hub that only one client uses. So the client knows exactly what every list and every
@@ -69,7 +68,7 @@ func (c *client) change(s *stock) {
 		in.action = allActions[c.rng.IntN(len(allActions))]
 	}
 	item := s.items[id]
-	out := c.operate(leader.InstanceRef{Hub: s.hub, ID: id}, in)
+	out := c.operate(api.InstanceRef{Hub: s.hub, ID: id}, in)
 	if out.unknown {
 		item.unsure = true
 		return
@@ -159,8 +158,8 @@ func (c *client) list(s *stock, which selection) {
 
 // listAll returns all pages of a list, or nil if the cluster does not answer. complete is false if the
 // cluster does not list all orchestrations yet.
-func (c *client) listAll(q cluster.InstancesQuery) (found map[history.InstanceID]leader.Instance, complete bool) {
-	found, complete = map[history.InstanceID]leader.Instance{}, true
+func (c *client) listAll(q cluster.InstancesQuery) (found map[history.InstanceID]api.Instance, complete bool) {
+	found, complete = map[history.InstanceID]api.Instance{}, true
 	for {
 		var page cluster.InstancesList
 		err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -179,7 +180,7 @@ func (gs *grants) excess(last int, r history.Rates) string {
 }
 
 // Dispatch learns the limiter of an attempt from its input, because the leader may have lost its options.
-func (g *watchedGates) Dispatch(task leader.ActivityTask) bool {
+func (g *watchedGates) Dispatch(task contract.ActivityTask) bool {
 	taken := g.Dispatcher.Dispatch(task)
 	if !taken || task.Name != callProvider.Name() {
 		return taken

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // simQueues are the queues of the simulation. Only the runs of the first two give their places up.
@@ -33,8 +33,8 @@ const (
 	queuedRuns   = 32
 )
 
-func queuedRef(n int) leader.InstanceRef {
-	return leader.InstanceRef{Hub: "sim", ID: history.InstanceID(fmt.Sprint(queuedPrefix, n))}
+func queuedRef(n int) api.InstanceRef {
+	return api.InstanceRef{Hub: "sim", ID: history.InstanceID(fmt.Sprint(queuedPrefix, n))}
 }
 
 // stay is the input of a run in a queue.
@@ -82,7 +82,7 @@ func runGuest(o *reprise.Orchestration, s stay) (none reprise.None, err error) {
 // queueManager has the methods of a node for queues.
 type queueManager interface {
 	Queues(context.Context, history.TaskHub) ([]history.QueueState, error)
-	ChangeQueue(context.Context, history.TaskHub, history.QueueChange, leader.RequestIdentity) (history.QueueState, error)
+	ChangeQueue(context.Context, history.TaskHub, history.QueueChange, api.RequestIdentity) (history.QueueState, error)
 }
 
 // useQueues starts runs in queues, and does to them whatever operators can do. [placeWatch] checks what happens.
@@ -96,7 +96,7 @@ func (c *client) useQueues(ctx context.Context) {
 		who, send := c.identity(), c.queueRequest()
 		_, _ = c.ask(&who, func(ctx context.Context, node caller) error { // each outcome is allowed
 			err := send(ctx, node, who)
-			for _, final := range []error{leader.ErrQueueFull, leader.ErrNoQueue, leader.ErrNotRewindable, leader.ErrNotForkable} {
+			for _, final := range []error{api.ErrQueueFull, api.ErrNoQueue, api.ErrNotRewindable, api.ErrNotForkable} {
 				if errors.Is(err, final) {
 					return nil
 				}
@@ -107,7 +107,7 @@ func (c *client) useQueues(ctx context.Context) {
 }
 
 // queueRequest returns a random request.
-func (c *client) queueRequest() func(context.Context, caller, leader.RequestIdentity) error {
+func (c *client) queueRequest() func(context.Context, caller, api.RequestIdentity) error {
 	s := stay{
 		Queue: c.rng.IntN(len(simQueues)+1) % len(simQueues), Key: queueKeys[c.rng.IntN(len(queueKeys))], Nap: time.Duration(1+c.rng.IntN(8000)) * time.Millisecond,
 		Again: c.rng.IntN(5) == 0, Fails: c.rng.IntN(3) == 0, Child: clientRuns + c.rng.IntN(queuedRuns-clientRuns),
@@ -135,17 +135,17 @@ func (c *client) queueRequest() func(context.Context, caller, leader.RequestIden
 	}
 	n := c.rng.IntN(24)
 	forkAt := 3 + c.rng.Int64N(2) // the end of the first turn, under old rules and under new ones
-	return func(ctx context.Context, node caller, who leader.RequestIdentity) (err error) {
+	return func(ctx context.Context, node caller, who api.RequestIdentity) (err error) {
 		execution = tried(execution)
 		switch n {
 		case 0:
-			err = node.Terminate(ctx, leader.TerminateRequest{Instance: some, Identity: who})
+			err = node.Terminate(ctx, api.TerminateRequest{Instance: some, Identity: who})
 		case 1:
-			err = node.Cancel(ctx, leader.CancelRequest{Instance: some, Identity: who})
+			err = node.Cancel(ctx, api.CancelRequest{Instance: some, Identity: who})
 		case 2, 3:
-			_, err = node.Purge(ctx, leader.PurgeRequest{Instance: some, Identity: who}, false)
+			_, err = node.Purge(ctx, api.PurgeRequest{Instance: some, Identity: who}, false)
 		case 4, 5:
-			err = node.Rewind(ctx, leader.RewindRequest{Instance: own, Identity: who})
+			err = node.Rewind(ctx, api.RewindRequest{Instance: own, Identity: who})
 		case 6:
 			_, err = node.Restart(ctx, cluster.RestartRequest{Instance: own, As: own.ID, Execution: execution, Identity: who})
 		case 7, 8:
@@ -153,10 +153,10 @@ func (c *client) queueRequest() func(context.Context, caller, leader.RequestIden
 		case 9, 10:
 			_, err = node.ChangeQueue(ctx, "sim", change, who)
 		case 11, 12, 13:
-			ref := leader.InstanceRef{Hub: "sim", ID: history.InstanceID("usher-" + who.ID)}
-			_, err = node.StartInstance(ctx, leader.StartRequest{Instance: ref, Name: usher.Name(), Input: input, Execution: execution, Identity: who})
+			ref := api.InstanceRef{Hub: "sim", ID: history.InstanceID("usher-" + who.ID)}
+			_, err = node.StartInstance(ctx, api.StartRequest{Instance: ref, Name: usher.Name(), Input: input, Execution: execution, Identity: who})
 		default:
-			_, err = node.StartInstance(ctx, leader.StartRequest{Instance: own, Name: guest.Name(), Input: input, Execution: execution, Identity: who, Queue: entry, Reuse: leader.DefaultReuse()})
+			_, err = node.StartInstance(ctx, api.StartRequest{Instance: own, Name: guest.Name(), Input: input, Execution: execution, Identity: who, Queue: entry, Reuse: api.DefaultReuse()})
 		}
 		return err
 	}
@@ -189,7 +189,7 @@ func (c *client) busyQueue() (problem string) {
 			}
 			problem = fmt.Sprintf("queue %s has %d holders and %d waiters", q.Name, q.Holding, q.Waiting)
 			for _, key := range []*string{nil, &queueKeys[0], &queueKeys[1]} {
-				_, failed := node.ChangeQueue(ctx, "sim", history.QueueChange{Queue: q.Name, Key: key, Paused: new(false)}, leader.RequestIdentity{})
+				_, failed := node.ChangeQueue(ctx, "sim", history.QueueChange{Queue: q.Name, Key: key, Paused: new(false)}, api.RequestIdentity{})
 				err = errors.Join(err, failed)
 			}
 		}

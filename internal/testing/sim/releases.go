@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The user's code has two releases. Both bind the entity "journal", which lists the numbers of the
@@ -86,18 +86,18 @@ func (m *nemesis) deploy(n *node, old bool) error {
 
 // journaling is what a client has sent to its journal: the numbers from 1 to sent.
 type journaling struct {
-	ref   leader.InstanceRef
+	ref   api.InstanceRef
 	sent  int
 	acked []int
 }
 
 // keepJournal sends numbered operations of both releases to a journal until ctx ends.
 func (c *client) keepJournal(ctx context.Context) {
-	j := journaling{ref: leader.InstanceRef{Hub: "sim", ID: history.EntityID("journal", fmt.Sprint(c.number))}}
+	j := journaling{ref: api.InstanceRef{Hub: "sim", ID: history.EntityID("journal", fmt.Sprint(c.number))}}
 	operations := []string{"write", "write", "write", "seal", "open"}
 	for pause(ctx, time.Duration(c.rng.IntN(4000))*time.Millisecond) {
 		j.sent++
-		req := leader.SignalRequest{
+		req := api.SignalRequest{
 			Entity: j.ref, Operation: operations[c.rng.IntN(len(operations))], Input: history.Payload(fmt.Sprint(j.sent)), Identity: c.identity(),
 		}
 		if err, _ := c.ask(&req.Identity, func(ctx context.Context, node caller) error { return node.Signal(ctx, req) }); err == nil {
@@ -124,13 +124,13 @@ func (l *workload) checkJournals() {
 }
 
 // awaitJournal returns the numbers in a journal when no operation waits for it any more.
-func (c *client) awaitJournal(ref leader.InstanceRef) ([]int, error) {
-	var e leader.Entity
+func (c *client) awaitJournal(ref api.InstanceRef) ([]int, error) {
+	var e api.Entity
 	var err error
 	// It asks once in a simulated second, because nothing tells a caller that an inbox is empty.
 	for deadline := time.Now().Add(5 * time.Minute); time.Now().Before(deadline); time.Sleep(time.Second) {
 		err, _ = c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			e, err = node.Entity(ctx, leader.EntityStatusRequest{Entity: ref, State: true})
+			e, err = node.Entity(ctx, api.EntityStatusRequest{Entity: ref, State: true})
 			return err
 		})
 		if err == nil && e.Backlog == 0 {

@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // anyCode is a planted bug: the first node that binds an entity gets its operations, whether they fit or not.
 type anyCode struct{ leader.EntityExecutor }
 
-func (a anyCode) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+func (a anyCode) Operations(ctx context.Context, req contract.EntityRequest) (history.Batch, error) {
 	req.Fit = history.FitAny
 	return a.EntityExecutor.Operations(ctx, req)
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // fragile is the input of an orchestration with activities that fail until somebody repairs what is
@@ -198,7 +198,7 @@ func (w *workshop) problems(f *fragile) (wrong []string) {
 
 // repairing is a fragile orchestration whose start was acknowledged.
 type repairing struct {
-	ref  leader.InstanceRef
+	ref  api.InstanceRef
 	plan fragile
 }
 
@@ -251,10 +251,10 @@ func runAgain(names ...string) *history.Guard {
 }
 
 // rewindUntilDone repairs one thing and rewinds the orchestration, until it completes.
-func (c *client) rewindUntilDone(r repairing) (got leader.Instance, err error) {
+func (c *client) rewindUntilDone(r repairing) (got api.Instance, err error) {
 	for {
 		err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			got, err = node.Wait(ctx, leader.WaitRequest{Instance: r.ref, Ended: true, Payloads: true})
+			got, err = node.Wait(ctx, api.WaitRequest{Instance: r.ref, Ended: true, Payloads: true})
 			return err
 		})
 		if err != nil || got.Status != history.Failed {
@@ -263,7 +263,7 @@ func (c *client) rewindUntilDone(r repairing) (got leader.Instance, err error) {
 		ref := r.ref
 		for f := &r.plan; f != nil; f = f.Child {
 			events, err := c.history(ref, "")
-			if errors.Is(err, leader.ErrNotFound) && ref != r.ref {
+			if errors.Is(err, api.ErrNotFound) && ref != r.ref {
 				break // the child was not started yet
 			}
 			if err != nil {
@@ -273,7 +273,7 @@ func (c *client) rewindUntilDone(r repairing) (got leader.Instance, err error) {
 			ref.ID = childOf(ref.ID)
 		}
 		c.workshop.repairOne(&r.plan)
-		rewind := leader.RewindRequest{Instance: r.ref, Reason: "it is repaired", Guard: runAgain(delicate.Name(), breakable.Name()), Identity: c.identity()}
+		rewind := api.RewindRequest{Instance: r.ref, Reason: "it is repaired", Guard: runAgain(delicate.Name(), breakable.Name()), Identity: c.identity()}
 		if err, _ := c.ask(&rewind.Identity, func(ctx context.Context, node caller) error { return node.Rewind(ctx, rewind) }); err != nil {
 			return got, err
 		}
@@ -303,7 +303,7 @@ func (l *workload) checkRepaired() {
 }
 
 // whyOpen explains, for a complaint, why an orchestration does not move.
-func (c *client) whyOpen(ref leader.InstanceRef) (text string) {
+func (c *client) whyOpen(ref api.InstanceRef) (text string) {
 	err, _ := c.ask(nil, func(ctx context.Context, node caller) error {
 		answer, err := node.Why(ctx, ref)
 		text = fmt.Sprint(answer.Sentences)

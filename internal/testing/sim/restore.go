@@ -10,10 +10,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/rowpage"
 	"github.com/reprise-run/reprise/internal/testing/wholenode"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // restoredPartitions returns how many partitions a restored cluster gets. The number of choices is a prime, so each
@@ -38,7 +38,7 @@ type backup struct {
 	chats  []startedChat // without readers
 	least  map[int]int64 // acknowledged additions to counters, by client
 
-	senders   []leader.InstanceRef
+	senders   []api.InstanceRef
 	schedules int // how many of the workload's schedules are older than the backup
 }
 

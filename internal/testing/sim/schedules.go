@@ -12,9 +12,9 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -185,7 +185,7 @@ func (l *workload) checkSchedules(t *timesheet) {
 		}
 		state, ran, err := c.endSchedule(s, t)
 		switch {
-		case errors.Is(err, leader.ErrNotFound) && !s.acked:
+		case errors.Is(err, api.ErrNotFound) && !s.acked:
 		case err != nil:
 			l.complain("G20: schedule %s did not end within %v after the last fault: %v; %+v", s.spec.Name, healTime, err, state)
 		case !s.unsure:
@@ -215,7 +215,7 @@ func (c *client) endSchedule(s *scheduled, t *timesheet) (state schedule.State, 
 			return state, t.all[s.spec.Name], nil
 		default:
 			var times []time.Time
-			if err = c.readEntity(s.spec.Target.Entity, &times); err != nil && !errors.Is(err, leader.ErrNotFound) {
+			if err = c.readEntity(s.spec.Target.Entity, &times); err != nil && !errors.Is(err, api.ErrNotFound) {
 				return state, nil, err
 			}
 			if int64(len(times)) < state.Started {
@@ -231,18 +231,18 @@ func (c *client) endSchedule(s *scheduled, t *timesheet) (state schedule.State, 
 	return state, nil, errors.New("it still has times to run")
 }
 
-// readEntity reads the state of an entity. Error: [leader.ErrNotFound].
+// readEntity reads the state of an entity. Error: [api.ErrNotFound].
 func (c *client) readEntity(id history.InstanceID, state any) error {
-	var e leader.Entity
+	var e api.Entity
 	err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
-		e, err = node.Entity(ctx, leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: "sim", ID: id}, State: true})
+		e, err = node.Entity(ctx, api.EntityStatusRequest{Entity: api.InstanceRef{Hub: "sim", ID: id}, State: true})
 		return err
 	})
 	switch {
 	case err != nil:
 		return err
 	case !e.Exists:
-		return leader.ErrNotFound
+		return api.ErrNotFound
 	}
 	return json.Unmarshal(e.State, state)
 }

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // sealing is a codec that encrypts with a random nonce, and takes another key every few seconds. Its payloads are
@@ -145,7 +145,7 @@ type sealedTries struct {
 
 // sealedRun is an order or a fork whose start was acknowledged.
 type sealedRun struct {
-	ref   leader.InstanceRef
+	ref   api.InstanceRef
 	steps []sealedStep
 }
 
@@ -258,17 +258,17 @@ func (c *client) takeOver(r sealedRun) bool {
 }
 
 // rewindSealed repairs and rewinds an order until it completes, or a repair has not helped.
-func (c *client) rewindSealed(r sealedRun) (got leader.Instance, err error) {
+func (c *client) rewindSealed(r sealedRun) (got api.Instance, err error) {
 	for rewinds := 0; ; rewinds++ {
 		err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			got, err = node.Wait(ctx, leader.WaitRequest{Instance: r.ref, Ended: true, Payloads: true})
+			got, err = node.Wait(ctx, api.WaitRequest{Instance: r.ref, Ended: true, Payloads: true})
 			return err
 		})
 		if err != nil || got.Status != history.Failed || rewinds > sealedRepairs {
 			return got, err
 		}
 		c.workshop.vault.repair(r)
-		rewind := leader.RewindRequest{Instance: r.ref, Reason: "it is repaired", Guard: runAgain(sealedWork.Name(), sealedChild.Name()), Identity: c.identity()}
+		rewind := api.RewindRequest{Instance: r.ref, Reason: "it is repaired", Guard: runAgain(sealedWork.Name(), sealedChild.Name()), Identity: c.identity()}
 		if err, _ := c.ask(&rewind.Identity, func(ctx context.Context, node caller) error { return node.Rewind(ctx, rewind) }); err != nil {
 			return got, err
 		}
@@ -280,7 +280,7 @@ func (c *client) rewindSealed(r sealedRun) (got leader.Instance, err error) {
 var allowRepeats = history.Undone("").AllowRepeats()
 
 // forkAt starts a fork that waits for the activity at a place.
-func (c *client) forkAt(of leader.InstanceRef, place int) (leader.InstanceRef, error) {
+func (c *client) forkAt(of api.InstanceRef, place int) (api.InstanceRef, error) {
 	events, err := c.history(of, "")
 	if err != nil {
 		return of, err
@@ -296,7 +296,7 @@ func (c *client) forkAt(of leader.InstanceRef, place int) (leader.InstanceRef, e
 		_, err := node.Fork(ctx, req)
 		return err
 	})
-	return leader.InstanceRef{Hub: of.Hub, ID: req.As}, err
+	return api.InstanceRef{Hub: of.Hub, ID: req.As}, err
 }
 
 // checkSealed checks that each sealed order completes, that no step happened again after its success, and that

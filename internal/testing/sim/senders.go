@@ -9,8 +9,8 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Senders keep the lanes busy while a backup is taken. Most other messages, such as the result of a child, do no
@@ -76,7 +76,7 @@ func (l *workload) checkSenders() {
 }
 
 // awaitNumbers waits up to healTime for the last signal of a sender, and returns all that have arrived.
-func (c *client) awaitNumbers(sender leader.InstanceRef) (got []int, err error) {
+func (c *client) awaitNumbers(sender api.InstanceRef) (got []int, err error) {
 	for deadline := time.Now().Add(healTime); time.Now().Before(deadline); time.Sleep(time.Second) {
 		err = c.readEntity(numberList.Key(string(sender.ID)).ID(), &got)
 		if slices.Contains(got, signalsPerSender-1) {

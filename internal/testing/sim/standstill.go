@@ -11,6 +11,7 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -95,7 +96,7 @@ func (l *workload) probe(ctx context.Context, fault string) {
 			c := l.client(2000+i, uint64(began.UnixNano()))
 			c.ahead, c.patience, c.turn = 0, probeTime, probeTime/4
 			err := c.reachAll()
-			if errors.Is(err, leader.ErrRequestExpired) {
+			if errors.Is(err, api.ErrRequestExpired) {
 				err = c.reachAll() // the partition's clock is ahead, and the first try was not answered
 			}
 			if err != nil && ctx.Err() == nil {
@@ -109,25 +110,25 @@ func (l *workload) probe(ctx context.Context, fault string) {
 func (c *client) reachAll() error {
 	identity := c.identity()
 	identity.ID = fmt.Sprintf("reach-%s-%d", identity.ID, identity.Sent.UnixNano())
-	ref := leader.InstanceRef{Hub: "sim", ID: history.InstanceID(identity.ID)}
+	ref := api.InstanceRef{Hub: "sim", ID: history.InstanceID(identity.ID)}
 	execution := c.newExecution()
 	err, _ := c.ask(&identity, func(ctx context.Context, node caller) error {
 		execution = tried(execution)
-		_, err := node.StartInstance(ctx, leader.StartRequest{Instance: ref, Execution: execution, Name: reach.Name(), Input: []byte("2"), Identity: identity})
+		_, err := node.StartInstance(ctx, api.StartRequest{Instance: ref, Execution: execution, Name: reach.Name(), Input: []byte("2"), Identity: identity})
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("start %s: %w", ref.ID, err)
 	}
-	var got leader.Instance
+	var got api.Instance
 	err, _ = c.ask(nil, func(ctx context.Context, node caller) (err error) {
-		got, err = node.Wait(ctx, leader.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+		got, err = node.Wait(ctx, api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
 		return err
 	})
 	if err != nil || string(got.Output) != "7" {
 		status := got
 		_, _ = c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			status, err = node.Status(ctx, leader.StatusRequest{Instance: ref})
+			status, err = node.Status(ctx, api.StatusRequest{Instance: ref})
 			return err
 		})
 		return fmt.Errorf("%s: %w; status %v, output %s, parked %q, waits for %q", ref.ID, err, status.Status, got.Output, status.Parked, status.Waiting)

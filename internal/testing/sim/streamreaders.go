@@ -14,9 +14,9 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
-	api "github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/api"
+	goclient "github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // readerKind says how a stream is read. Each request goes to a random node.
@@ -60,7 +60,7 @@ func (r *reading) words() (all []word) {
 
 // take applies an item. Also while a chat runs, the words of a part have no gap and no double. So the words of an
 // attempt must be retracted before those of the next one come.
-func (r *reading) take(it api.Item[word]) {
+func (r *reading) take(it goclient.Item[word]) {
 	r.cursor = it.Cursor
 	if it.Retract {
 		if r.kind == finalReader {
@@ -88,26 +88,26 @@ func (r *reading) take(it api.Item[word]) {
 
 // streamCaller has the method of a node that reads a stream.
 type streamCaller interface {
-	ReadStream(context.Context, leader.StreamRequest) (leader.StreamPage, error)
+	ReadStream(context.Context, api.StreamRequest) (api.StreamPage, error)
 }
 
 // read reads until the stream or ctx ends.
-func (c *client) read(ctx context.Context, ref leader.InstanceRef, r *reading) {
+func (c *client) read(ctx context.Context, ref api.InstanceRef, r *reading) {
 	if r.kind == clientReader {
 		c.readAsClient(ctx, ref, r)
 		return
 	}
-	req := leader.StreamRequest{Instance: ref, Stream: r.stream.Name(), FinalOnly: r.kind == finalReader, Wait: r.kind != lateReader}
+	req := api.StreamRequest{Instance: ref, Stream: r.stream.Name(), FinalOnly: r.kind == finalReader, Wait: r.kind != lateReader}
 	for !r.ended && r.err == nil && ctx.Err() == nil {
-		var page leader.StreamPage
+		var page api.StreamPage
 		req.After = r.cursor
 		err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
-			if page, err = node.(streamCaller).ReadStream(ctx, req); errors.Is(err, leader.ErrCursor) {
+			if page, err = node.(streamCaller).ReadStream(ctx, req); errors.Is(err, api.ErrCursor) {
 				r.err, err = err, nil
 			}
 			return err
 		})
-		if errors.Is(err, leader.ErrNotFound) || errors.Is(err, leader.ErrReplaced) {
+		if errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrReplaced) {
 			r.err = err
 		}
 		if err != nil || r.err != nil {
@@ -126,9 +126,9 @@ func (c *client) read(ctx context.Context, ref leader.InstanceRef, r *reading) {
 	}
 }
 
-func (r *reading) takePage(page leader.StreamPage) {
+func (r *reading) takePage(page api.StreamPage) {
 	for _, raw := range page.Items {
-		it := api.Item[word]{Cursor: raw.Cursor, Task: raw.Task, Index: raw.Index, Retract: raw.Retract}
+		it := goclient.Item[word]{Cursor: raw.Cursor, Task: raw.Task, Index: raw.Index, Retract: raw.Retract}
 		if !it.Retract {
 			r.err = json.Unmarshal(raw.Value, &it.Value)
 		}
@@ -144,11 +144,11 @@ func (r *reading) takePage(page leader.StreamPage) {
 
 // readAsClient reads with package client, which reconnects by itself. Faults in a row can outlast its patience.
 // Then the reader goes on from its cursor, and must still get all items.
-func (c *client) readAsClient(ctx context.Context, ref leader.InstanceRef, r *reading) {
+func (c *client) readAsClient(ctx context.Context, ref api.InstanceRef, r *reading) {
 	var mu sync.Mutex // guards dice
 	dice := rand.New(rand.NewPCG(c.rng.Uint64(), 0))
-	conn, err := api.Dial([]string{"cluster:4001"}, api.WithTaskHub(ref.Hub), api.WithGivenAddressesOnly(),
-		api.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+	conn, err := goclient.Dial([]string{"cluster:4001"}, goclient.WithTaskHub(ref.Hub), goclient.WithGivenAddressesOnly(),
+		goclient.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			mu.Lock()
 			n := c.world.nodes[dice.IntN(len(c.world.nodes))]
 			mu.Unlock()
@@ -161,10 +161,10 @@ func (c *client) readAsClient(ctx context.Context, ref leader.InstanceRef, r *re
 	defer func() { r.err = errors.Join(r.err, conn.Close()) }()
 	for !r.ended && r.err == nil && pause(ctx, 500*time.Millisecond) {
 		r.ended = true
-		for it, err := range api.Read(ctx, conn, ref.ID, r.stream, api.After(r.cursor)) {
+		for it, err := range goclient.Read(ctx, conn, ref.ID, r.stream, goclient.After(r.cursor)) {
 			if err == nil {
 				r.take(it)
-			} else if ctx.Err() == nil && !errors.Is(err, api.ErrUnavailable) {
+			} else if ctx.Err() == nil && !errors.Is(err, goclient.ErrUnavailable) {
 				r.err = err
 			}
 			if err != nil || r.err != nil || c.rng.IntN(20) == 0 {

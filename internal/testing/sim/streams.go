@@ -14,8 +14,8 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // chats are the chats of a workload. Their readers outlast the faults.
@@ -33,7 +33,7 @@ type chats struct {
 
 // startedChat is a chat whose start was acknowledged.
 type startedChat struct {
-	ref     leader.InstanceRef
+	ref     api.InstanceRef
 	readers []*reading
 }
 
@@ -48,7 +48,7 @@ func (c *client) startChats(ctx context.Context) {
 }
 
 // startChat starts a chat and its readers. turn is the timeout of their requests.
-func (c *client) startChat(turn time.Duration) (leader.InstanceRef, bool) {
+func (c *client) startChat(turn time.Duration) (api.InstanceRef, bool) {
 	ref, ok := c.startIn("sim", "chat-", chatter.Name(), chat{Seed: 1 + c.rng.Uint64()>>12})
 	if !ok {
 		return ref, false
@@ -73,19 +73,19 @@ func (c *client) startChat(turn time.Duration) (leader.InstanceRef, bool) {
 }
 
 // interfere does to a chat what an operator can do. Each outcome is allowed.
-func (c *client) interfere(ctx context.Context, ref leader.InstanceRef) {
+func (c *client) interfere(ctx context.Context, ref api.InstanceRef) {
 	who, n := c.identity(), c.rng.IntN(4)
-	activity := leader.PendingActivity{Instance: ref, TaskID: c.rng.Int32N(3)}
+	activity := api.PendingActivity{Instance: ref, TaskID: c.rng.Int32N(3)}
 	_, _ = c.byHand(&who, func(ctx context.Context, node caller) error {
 		switch n {
 		case 0:
-			return node.Terminate(ctx, leader.TerminateRequest{Instance: ref, Identity: who})
+			return node.Terminate(ctx, api.TerminateRequest{Instance: ref, Identity: who})
 		case 1:
-			return node.Cancel(ctx, leader.CancelRequest{Instance: ref, Identity: who})
+			return node.Cancel(ctx, api.CancelRequest{Instance: ref, Identity: who})
 		case 2:
-			return node.Resolve(ctx, leader.ResolveRequest{Activity: activity, Result: history.Payload(`{"Attempt":0}`), Identity: who})
+			return node.Resolve(ctx, api.ResolveRequest{Activity: activity, Result: history.Payload(`{"Attempt":0}`), Identity: who})
 		default:
-			return node.Suspend(ctx, leader.SuspendRequest{Instance: ref, Identity: who})
+			return node.Suspend(ctx, api.SuspendRequest{Instance: ref, Identity: who})
 		}
 	})
 	if n == 3 { // outcomes wait in its inbox meanwhile
@@ -95,8 +95,8 @@ func (c *client) interfere(ctx context.Context, ref leader.InstanceRef) {
 }
 
 // resumeChat resumes a chat if it is suspended. If that fails, the checker calls it again.
-func (c *client) resumeChat(ref leader.InstanceRef) {
-	req := leader.ResumeRequest{Instance: ref, Identity: c.identity()}
+func (c *client) resumeChat(ref api.InstanceRef) {
+	req := api.ResumeRequest{Instance: ref, Identity: c.identity()}
 	_, _ = c.byHand(&req.Identity, func(ctx context.Context, node caller) error { return node.Resume(ctx, req) })
 }
 
@@ -170,7 +170,7 @@ func (c *client) checkChat(s startedChat) error {
 
 // recordOf waits for the end of a chat, and returns what its history and its status say of all its executions.
 // Replies is complete for the parts from Round on. Of earlier rounds, it has those that the code has waited for.
-func (c *client) recordOf(ref leader.InstanceRef) (did chat, err error) {
+func (c *client) recordOf(ref api.InstanceRef) (did chat, err error) {
 	got, err := c.awaitEnd(ref)
 	if err != nil || got.Status == history.Failed {
 		return did, fmt.Errorf("it is %v; %v, failure %+v, parked %q, waits for %q", got.Status, err, got.Failure, got.Parked, got.Waiting)

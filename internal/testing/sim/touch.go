@@ -12,20 +12,19 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // manager has the methods of a node with which instances are managed.
 type manager interface {
-	Suspend(context.Context, leader.SuspendRequest) error
-	Resume(context.Context, leader.ResumeRequest) error
-	Restart(context.Context, cluster.RestartRequest) (leader.StartAnswer, error)
-	Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error)
-	Rewind(context.Context, leader.RewindRequest) error
-	Preview(context.Context, leader.InstanceRef, history.Change) (history.Preview, error)
+	Suspend(context.Context, api.SuspendRequest) error
+	Resume(context.Context, api.ResumeRequest) error
+	Restart(context.Context, cluster.RestartRequest) (api.StartAnswer, error)
+	Purge(ctx context.Context, req api.PurgeRequest, children bool) (int64, error)
+	Rewind(context.Context, api.RewindRequest) error
+	Preview(context.Context, api.InstanceRef, history.Change) (history.Preview, error)
 	Fork(context.Context, cluster.ForkRequest) (int64, error)
-	RetryNow(context.Context, leader.RetryNowRequest) error
-	Resolve(context.Context, leader.ResolveRequest) error
+	RetryNow(context.Context, api.RetryNowRequest) error
+	Resolve(context.Context, api.ResolveRequest) error
 	Instances(context.Context, cluster.InstancesQuery) (cluster.InstancesList, error)
 	CountInstances(context.Context, cluster.CountQuery) (api.InstanceCounts, error)
 }
@@ -103,11 +102,11 @@ func (c *client) touch(name string) {
 	if end == nil {
 		return
 	}
-	end(c.operate(leader.InstanceRef{Hub: "sim", ID: id}, in))
+	end(c.operate(api.InstanceRef{Hub: "sim", ID: id}, in))
 }
 
 // operate runs an operation on an ID.
-func (c *client) operate(ref leader.InstanceRef, in asked) answered {
+func (c *client) operate(ref api.InstanceRef, in asked) answered {
 	identity := c.identity()
 	var out answered
 	execution := in.execution
@@ -117,9 +116,9 @@ func (c *client) operate(ref leader.InstanceRef, in asked) answered {
 		switch in.action {
 		case actStart:
 			execution = tried(execution)
-			_, err := node.StartInstance(ctx, leader.StartRequest{
+			_, err := node.StartInstance(ctx, api.StartRequest{
 				Instance: ref, Execution: execution, Name: hold.Name(), Tags: map[string]string{"digit": lastDigit(ref.ID)},
-				Reuse: leader.DefaultReuse(), Identity: identity,
+				Reuse: api.DefaultReuse(), Identity: identity,
 			})
 			return err
 		case actRestart:
@@ -127,16 +126,16 @@ func (c *client) operate(ref leader.InstanceRef, in asked) answered {
 			_, err := node.Restart(ctx, cluster.RestartRequest{Instance: ref, As: ref.ID, Execution: execution, Identity: identity})
 			return err
 		case actTerminate:
-			return node.Terminate(ctx, leader.TerminateRequest{Instance: ref, Identity: identity})
+			return node.Terminate(ctx, api.TerminateRequest{Instance: ref, Identity: identity})
 		case actSuspend:
-			return node.Suspend(ctx, leader.SuspendRequest{Instance: ref, Identity: identity})
+			return node.Suspend(ctx, api.SuspendRequest{Instance: ref, Identity: identity})
 		case actResume:
-			return node.Resume(ctx, leader.ResumeRequest{Instance: ref, Identity: identity})
+			return node.Resume(ctx, api.ResumeRequest{Instance: ref, Identity: identity})
 		case actPurge:
-			_, err := node.Purge(ctx, leader.PurgeRequest{Instance: ref, Identity: identity}, false)
+			_, err := node.Purge(ctx, api.PurgeRequest{Instance: ref, Identity: identity}, false)
 			return err
 		default:
-			got, err := node.Status(ctx, leader.StatusRequest{Instance: ref})
+			got, err := node.Status(ctx, api.StatusRequest{Instance: ref})
 			out.saw = stateOf(got)
 			return err
 		}
@@ -149,9 +148,9 @@ func (c *client) operate(ref leader.InstanceRef, in asked) answered {
 		return out
 	case !known:
 		return answered{unknown: true}
-	case errors.Is(err, leader.ErrExists), errors.Is(err, leader.ErrNotEnded):
+	case errors.Is(err, api.ErrExists), errors.Is(err, api.ErrNotEnded):
 		return answered{refused: true}
-	case errors.Is(err, leader.ErrNotFound):
+	case errors.Is(err, api.ErrNotFound):
 		return answered{missing: true}
 	default:
 		return answered{nothing: true}
@@ -159,6 +158,6 @@ func (c *client) operate(ref leader.InstanceRef, in asked) answered {
 }
 
 // stateOf returns what an answer says of an instance.
-func stateOf(in leader.Instance) idState {
+func stateOf(in api.Instance) idState {
 	return idState{startOf(in.Execution), in.Status.Ended(), in.Status == history.Suspended}
 }

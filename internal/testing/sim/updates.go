@@ -10,8 +10,8 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // ledgerPage is the input of an orchestration that keeps a list. Updates add entries to it, in their
@@ -64,7 +64,7 @@ func runBook(o *reprise.Orchestration, p ledgerPage) ([]int, error) {
 // bookkeeping is a book that was closed. Entries that are true were acknowledged. The others may or may
 // not be in the book.
 type bookkeeping struct {
-	ref     leader.InstanceRef
+	ref     api.InstanceRef
 	entries []bool
 }
 
@@ -77,7 +77,7 @@ func (c *client) keep(ctx context.Context) {
 	b := bookkeeping{ref: ref}
 	last, certain := 0, 0 // the place of the newest acknowledged entry, and how many are acknowledged
 	for i := range 2 + c.rng.IntN(8) {
-		req := leader.UpdateRequest{Instance: ref, Name: enter.Name(), Input: history.Payload(fmt.Sprint(i)), Identity: c.identity()}
+		req := api.UpdateRequest{Instance: ref, Name: enter.Name(), Input: history.Payload(fmt.Sprint(i)), Identity: c.identity()}
 		place, err := c.enter(&req, false)
 		b.entries = append(b.entries, err == nil)
 		if err == nil {
@@ -94,7 +94,7 @@ func (c *client) keep(ctx context.Context) {
 		}
 		pause(ctx, time.Duration(c.rng.IntN(300))*time.Millisecond)
 	}
-	end := leader.UpdateRequest{Instance: ref, Name: enter.Name(), Input: history.Payload(fmt.Sprint(endOfBook)), Identity: c.identity()}
+	end := api.UpdateRequest{Instance: ref, Name: enter.Name(), Input: history.Payload(fmt.Sprint(endOfBook)), Identity: c.identity()}
 	if _, err := c.enter(&end, false); err != nil {
 		return // it is unknown whether the book is closed
 	}
@@ -105,17 +105,17 @@ func (c *client) keep(ctx context.Context) {
 
 // enter adds an entry and returns its place. again repeats an update that was answered before. It must
 // keep its time, or it would count as a new request.
-func (c *client) enter(req *leader.UpdateRequest, again bool) (place int, err error) {
-	var reply leader.UpdateReply
+func (c *client) enter(req *api.UpdateRequest, again bool) (place int, err error) {
+	var reply api.UpdateReply
 	err, _ = c.ask(&req.Identity, func(ctx context.Context, node caller) (err error) {
 		reply, err = node.Update(ctx, *req)
-		if again && errors.Is(err, leader.ErrRequestExpired) {
-			return leader.ErrRequestExpired
+		if again && errors.Is(err, api.ErrRequestExpired) {
+			return api.ErrRequestExpired
 		}
 		return err
 	})
 	switch {
-	case errors.Is(err, leader.ErrNotFound):
+	case errors.Is(err, api.ErrNotFound):
 		c.complain("G1: update %s was refused because instance %s does not exist, but its start was acknowledged", req.Identity.ID, req.Instance.ID)
 	case err == nil && reply.Failure != nil:
 		c.complain("G5: update %s of %s failed: %+v", req.Identity.ID, req.Instance.ID, reply.Failure)

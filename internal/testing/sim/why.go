@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/replay"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/why"
 )
 
@@ -47,7 +46,7 @@ func (l *workload) checkExplanations() {
 }
 
 // listOpen returns the open orchestrations of all task hubs.
-func (c *client) listOpen() (open []leader.InstanceRef, complete bool) {
+func (c *client) listOpen() (open []api.InstanceRef, complete bool) {
 	var hubs []api.TaskHub
 	err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
 		hubs, err = node.TaskHubs(ctx)
@@ -68,14 +67,14 @@ func (c *client) listOpen() (open []leader.InstanceRef, complete bool) {
 }
 
 // explain checks the answer for one orchestration. It reports whether leaders have given all of it.
-func (c *client) explain(ref leader.InstanceRef) bool {
+func (c *client) explain(ref api.InstanceRef) bool {
 	var a why.Answer
 	err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
 		a, err = node.Why(ctx, ref)
 		return err
 	})
 	if err != nil || len(a.Chain) == 0 { // it may have ended meanwhile, or be purged
-		return err == nil || errors.Is(err, leader.ErrNotFound)
+		return err == nil || errors.Is(err, api.ErrNotFound)
 	}
 	c.explained.Add(1)
 	if flaw := flawOf(ref.ID, a); flaw != "" {

@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 	"github.com/reprise-run/reprise/why"
 )
@@ -31,7 +30,7 @@ const simPartitions = 3
 
 // acked is a start that was acknowledged.
 type acked struct {
-	ref       leader.InstanceRef
+	ref       api.InstanceRef
 	execution history.ExecutionID
 	plan      plan
 	// seen is the longest history of the execution that a client has read.
@@ -60,10 +59,10 @@ type workload struct {
 	unknown   int // starts of unknown outcome
 	collected []collecting
 	banked    []banking
-	senders   []leader.InstanceRef
+	senders   []api.InstanceRef
 	counted   map[int]*counting // by client
 	canceled  []cancelling
-	parcels   []leader.InstanceRef
+	parcels   []api.InstanceRef
 	books     []bookkeeping
 	stocks    []*stock
 	repaired  []repairing
@@ -180,7 +179,7 @@ const patience = 20 * time.Second
 // Every try has the same identity; nil means that the request changes nothing. If the identity is too
 // old for the partition, and no try can have been executed, it gets a new time. known is false if the
 // outcome is unknown.
-func (c *client) ask(identity *leader.RequestIdentity, try func(ctx context.Context, node caller) error) (err error, known bool) {
+func (c *client) ask(identity *api.RequestIdentity, try func(ctx context.Context, node caller) error) (err error, known bool) {
 	deadline := time.Now().Add(c.patience)
 	maybe := false // a try may have been executed
 	for time.Now().Before(deadline) {
@@ -192,17 +191,17 @@ func (c *client) ask(identity *leader.RequestIdentity, try func(ctx context.Cont
 		ctx, cancel := context.WithTimeout(context.Background(), min(c.turn, time.Until(deadline)))
 		err := try(ctx, node)
 		cancel()
-		var expired *leader.ExpiredError
+		var expired *api.ExpiredError
 		switch {
-		case err == nil, errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrExists), errors.Is(err, leader.ErrFull),
-			errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrReplaced):
+		case err == nil, errors.Is(err, api.ErrNotFound), errors.Is(err, api.ErrExists), errors.Is(err, api.ErrFull),
+			errors.Is(err, api.ErrNotEnded), errors.Is(err, api.ErrReplaced):
 			return err, true
 		case errors.As(err, &expired) && !maybe:
 			identity.Sent = expired.Clock
 			c.restamped.Add(1)
-		case errors.Is(err, leader.ErrRequestExpired):
+		case errors.Is(err, api.ErrRequestExpired):
 			return err, false
-		case errors.Is(err, leader.ErrOverloaded):
+		case errors.Is(err, api.ErrOverloaded):
 		default:
 			maybe = true
 		}
@@ -213,21 +212,21 @@ func (c *client) ask(identity *leader.RequestIdentity, try func(ctx context.Cont
 
 // caller has the methods of a node that clients use.
 type caller interface {
-	StartInstance(context.Context, leader.StartRequest) (leader.StartAnswer, error)
-	Terminate(context.Context, leader.TerminateRequest) error
-	Cancel(context.Context, leader.CancelRequest) error
-	Update(context.Context, leader.UpdateRequest) (leader.UpdateReply, error)
-	Send(context.Context, leader.SendRequest) (leader.SendAnswer, error)
-	Raise(context.Context, leader.RaiseRequest) error
-	Status(context.Context, leader.StatusRequest) (leader.Instance, error)
-	Wait(context.Context, leader.WaitRequest) (leader.Instance, error)
-	Watch(context.Context, leader.WatchRequest) (leader.WatchAnswer, error)
-	History(context.Context, leader.HistoryRequest) (leader.HistoryPage, error)
-	Signal(context.Context, leader.SignalRequest) error
-	Entity(context.Context, leader.EntityStatusRequest) (leader.Entity, error)
-	Why(context.Context, leader.InstanceRef) (why.Answer, error)
+	StartInstance(context.Context, api.StartRequest) (api.StartAnswer, error)
+	Terminate(context.Context, api.TerminateRequest) error
+	Cancel(context.Context, api.CancelRequest) error
+	Update(context.Context, api.UpdateRequest) (api.UpdateReply, error)
+	Send(context.Context, api.SendRequest) (api.SendAnswer, error)
+	Raise(context.Context, api.RaiseRequest) error
+	Status(context.Context, api.StatusRequest) (api.Instance, error)
+	Wait(context.Context, api.WaitRequest) (api.Instance, error)
+	Watch(context.Context, api.WatchRequest) (api.WatchAnswer, error)
+	History(context.Context, api.HistoryRequest) (api.HistoryPage, error)
+	Signal(context.Context, api.SignalRequest) error
+	Entity(context.Context, api.EntityStatusRequest) (api.Entity, error)
+	Why(context.Context, api.InstanceRef) (why.Answer, error)
 	TaskHubs(context.Context) ([]api.TaskHub, error)
-	ChangeSchedule(context.Context, history.TaskHub, string, schedule.Command, leader.RequestIdentity) (schedule.Answer, error)
+	ChangeSchedule(context.Context, history.TaskHub, string, schedule.Command, api.RequestIdentity) (schedule.Answer, error)
 	manager
 	queueManager
 	limiterManager
@@ -261,9 +260,9 @@ func startOf(execution history.ExecutionID) history.ExecutionID {
 	return execution[:len(execution)-2] + "00"
 }
 
-func (c *client) identity() leader.RequestIdentity {
+func (c *client) identity() api.RequestIdentity {
 	c.serial++
-	return leader.RequestIdentity{ID: fmt.Sprintf("c%d-%d", c.number, c.serial), Sent: time.Now().Add(c.ahead)}
+	return api.RequestIdentity{ID: fmt.Sprintf("c%d-%d", c.number, c.serial), Sent: time.Now().Add(c.ahead)}
 }
 
 func (c *client) startMixed() {
@@ -273,11 +272,11 @@ func (c *client) startMixed() {
 		panic(err)
 	}
 	identity := c.identity()
-	req := leader.StartRequest{
-		Instance:  leader.InstanceRef{Hub: "sim", ID: history.InstanceID(identity.ID)},
+	req := api.StartRequest{
+		Instance:  api.InstanceRef{Hub: "sim", ID: history.InstanceID(identity.ID)},
 		Execution: c.newExecution(), Name: mixed.Name(), Input: input, Identity: identity,
 	}
-	var answer leader.StartAnswer
+	var answer api.StartAnswer
 	err, known := c.ask(&req.Identity, func(ctx context.Context, node caller) (err error) {
 		req.Execution = tried(req.Execution)
 		answer, err = node.StartInstance(ctx, req)
@@ -293,7 +292,7 @@ func (c *client) startMixed() {
 		c.acked = append(c.acked, &acked{ref: req.Instance, execution: answer.Execution, plan: p})
 	case !known:
 		c.unknown++
-	case errors.Is(err, leader.ErrExists):
+	case errors.Is(err, api.ErrExists):
 		c.problems = append(c.problems, fmt.Sprintf("G2: start of %s was refused, but no other client starts it: %v", req.Instance.ID, err))
 	}
 }
@@ -308,12 +307,12 @@ func (c *client) readBack() {
 	}
 	a := c.acked[max(0, len(c.acked)-1-c.rng.IntN(min(len(c.acked), 100)))]
 	c.mu.Unlock()
-	var page leader.HistoryPage
+	var page api.HistoryPage
 	err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
-		page, err = node.History(ctx, leader.HistoryRequest{Instance: a.ref, Execution: a.execution})
+		page, err = node.History(ctx, api.HistoryRequest{Instance: a.ref, Execution: a.execution})
 		return err
 	})
-	if errors.Is(err, leader.ErrNotFound) {
+	if errors.Is(err, api.ErrNotFound) {
 		c.complain("G1: %s does not exist, but its start was acknowledged", a.ref.ID)
 	}
 	if err != nil {
