@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 )
 
 // machineWith returns the addresses in a text such as "eth0*=10.0.0.5/24 eth1=…". A star marks the default route.

@@ -18,9 +18,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/cluster/internal/archive"
-	"github.com/reprise-run/reprise/cluster/internal/control"
-	"github.com/reprise-run/reprise/cluster/internal/gossip"
-	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/member/control"
+	"github.com/reprise-run/reprise/cluster/internal/member/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/layout"

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/internal/activities"
-	"github.com/reprise-run/reprise/cluster/internal/suspects"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/activities"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"

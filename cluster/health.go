@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 )
 
 // Alive returns nil while the node works and its disk accepts writes. Otherwise the error says

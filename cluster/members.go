@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/reprise-run/reprise/cluster/internal/gossip"
-	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
-	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/member/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
+	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )

@@ -5,9 +5,9 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/rollout"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/workers"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
-	"github.com/reprise-run/reprise/cluster/internal/rollout"
-	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/reprise-run/reprise/cluster/internal/gossip"
-	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/member/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster/internal/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/member/gossip"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 

@@ -1,9 +1,9 @@
 package cluster
 
 import (
+	"github.com/reprise-run/reprise/cluster/internal/hosts/suspects"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
-	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/suspects"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 )

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
+	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 )

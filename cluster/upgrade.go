@@ -3,7 +3,7 @@ package cluster
 import (
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/internal/layout"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/purgejob"
+	"github.com/reprise-run/reprise/cluster/internal/manage/purgejob"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 )

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
 	"github.com/reprise-run/reprise/internal/journal"
 	"github.com/reprise-run/reprise/internal/rowpage"
 	"github.com/reprise-run/reprise/raftlog"

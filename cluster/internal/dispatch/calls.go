@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/reprise-run/reprise/cluster/internal/calls"
-	"github.com/reprise-run/reprise/cluster/internal/lastwords"
-	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/calls"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/lastwords"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 )

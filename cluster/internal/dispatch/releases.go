@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-run/reprise/cluster/internal/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/member/gossip"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-run/reprise/cluster/internal/hosts/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
-	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerconn"

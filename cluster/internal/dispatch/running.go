@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/internal/activities"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/activities"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/cluster/internal/workers"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/workers"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
+	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 )

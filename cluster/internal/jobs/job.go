@@ -12,8 +12,8 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/preview"
-	"github.com/reprise-run/reprise/cluster/internal/scheduled"
+	"github.com/reprise-run/reprise/cluster/internal/manage/preview"
+	"github.com/reprise-run/reprise/cluster/internal/manage/scheduled"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
 )

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/cluster/internal/scheduled"
+	"github.com/reprise-run/reprise/cluster/internal/manage/scheduled"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
+	"github.com/reprise-run/reprise/cluster/internal/member/route"
+	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
 	"github.com/reprise-run/reprise/history"
 )
 

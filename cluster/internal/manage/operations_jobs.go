@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/bulkrewind"
-	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/cluster/internal/manage/preview"
 	"github.com/reprise-run/reprise/history"
 )
 

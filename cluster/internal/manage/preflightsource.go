@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/rollout"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/rollout"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"

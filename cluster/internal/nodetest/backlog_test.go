@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/raftlog"
 )

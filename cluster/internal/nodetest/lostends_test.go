@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/workers"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/testworker"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	dt "github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster/internal/workers"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/workers"
 )
 
 func TestAnSDKKeepsItsActivitiesThroughRestarts(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/cluster/internal/manage/preview"
 	"github.com/reprise-run/reprise/history"
 )
 

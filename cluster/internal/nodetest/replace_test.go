@@ -15,8 +15,8 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 )
 
 // replacing is a cluster of a, b and c with one completed run.

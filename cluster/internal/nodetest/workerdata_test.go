@@ -17,9 +17,9 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/oversized"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/workers"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
-	"github.com/reprise-run/reprise/cluster/internal/oversized"
-	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )

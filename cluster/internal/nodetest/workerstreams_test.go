@@ -27,7 +27,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/httpapi"
-	"github.com/reprise-run/reprise/cluster/internal/workers"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )

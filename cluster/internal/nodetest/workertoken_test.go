@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/cluster/internal/workers"
+	"github.com/reprise-run/reprise/cluster/internal/hosts/workers"
 )
 
 // A worker keeps its activity beyond the end of its token. New work waits meanwhile, and says why.

@@ -17,7 +17,7 @@ var foreign = []struct {
 	{"google.golang.org/protobuf", []string{"api/durabletask", "api/historyfile", "api/reprisev1", "client/...", "cluster/...", "cmd/...", "bench/...", "e2e/...", "internal/oneof", "internal/testing/testworker", "internal/wire", "internal/wiretext"}, "only the network API uses protobuf"},
 	{"google.golang.org/grpc", []string{"api/durabletask", "api/historyfile", "api/reprisev1", "backup", "client/...", "cluster/...", "reprisetest", "cmd/...", "bench/...", "e2e/...", "internal/testing/costs", "internal/testing/outcomes", "internal/testing/sim/...", "internal/testing/testworker"}, "only the network API uses gRPC"},
 	{"github.com/hashicorp/raft", []string{"raftlog/...", "internal/testing/sim/..."}, "only raftlog may depend on the Raft library"},
-	{"github.com/hashicorp/memberlist", []string{"cluster/internal/gossip"}, "cluster/internal/gossip is the only package that knows memberlist"},
+	{"github.com/hashicorp/memberlist", []string{"cluster/internal/member/gossip"}, "cluster/internal/member/gossip is the only package that knows memberlist"},
 	{"go.opentelemetry.io", []string{"otelreprise", "cluster/internal/nodetest"}, "programs that do not use OpenTelemetry must not depend on it"},
 	{"github.com/hashicorp/cronexpr", []string{"internal/cron"}, "it is how release 0.3 reads cron expressions, for tests"},
 	{"golang.org/x/tools", []string{"reprisevet/...", "cmd/reprisevet", "e2e/install"}, "only the analyzer and checks of the source need it"},

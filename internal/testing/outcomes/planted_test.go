@@ -109,7 +109,7 @@ var bugs = []plantedBug{
 		"if len(all) == 0 ||", "if BUG || len(all) == 0 ||", []Rule{completedIsWhole}, features{Guarded}},
 	{"a rewind repeats a step with AtMostOnce", "partition/internal/rewind/objections.go",
 		"if len(w.Unrepeatable) == 0 {", "if BUG || len(w.Unrepeatable) == 0 {", []Rule{callActsOnce}, features{Guarded, AtMostOnce, AnswerLost}},
-	{restartsChild, "cluster/internal/preview/rewind.go",
+	{restartsChild, "cluster/internal/manage/preview/rewind.go",
 		"req.Child.MustExist &&", "req.Child.MustExist && !BUG &&", []Rule{callActsOnce}, nil},
 	{"a fork needs no confirmation", "partition/forkpoint.go",
 		"if !choice.AllowsRepeats() {", "if !BUG && !choice.AllowsRepeats() {", []Rule{callActsOnce}, features{Fork}},
@@ -120,7 +120,7 @@ var bugs = []plantedBug{
 
 	{"a rewind overlooks the other runs of its schedule", "cluster/internal/manage/rewind.go",
 		"send := func() error {", "if BUG { _, err := route.Rewind.Invoke(ctx, rp.router, req); return err }; send := func() error {", []Rule{runsTakeTurns}, features{Billing}},
-	{"a rewind or a fork overlooks a newer last result", "cluster/internal/scheduled/reopen.go",
+	{"a rewind or a fork overlooks a newer last result", "cluster/internal/manage/scheduled/reopen.go",
 		"if avoidRepeats &&", "if !BUG && avoidRepeats &&", []Rule{billedOnce}, features{Billing, Accrues}},
 	{"the last result is that of the newest run", "client/schedules.go",
 		"at.After(latest) {", `at.After(latest) && (!BUG || id == "") {`, []Rule{lastIsLatest}, features{Billing}},

@@ -1,0 +1,407 @@
+package preview
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/cluster/internal/manage/scheduled"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
+	"github.com/reprise-run/reprise/internal/shell"
+	"github.com/reprise-run/reprise/internal/stepnames"
+)
+
+// maxEvents bounds the histories that the preview of a rewind reads.
+const maxEvents = 500_000
+
+// refusedPatience is how long a refusal waits for the plans of further children.
+const refusedPatience = 500 * time.Millisecond
+
+// Source reads what the plan of a rewind needs.
+type Source struct {
+	Forecast func(context.Context, api.ForecastRequest) (api.Forecast, error)
+	// Notes returns those that a history lacks. known is false if nobody can tell.
+	Notes func(context.Context, api.InstanceRef) (notes history.Notes, known bool, err error)
+	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
+	// clause follows the name of that parent in the refusal. Without steps, it says that a parent's history is gone.
+	UndoneAbove func(context.Context, api.Instance) (steps []history.UndoneStep, clause string, err error)
+	// WentOnAbove returns the nearest orchestration above a failed child that may have replaced it, or still may; or "".
+	WentOnAbove func(context.Context, api.Instance) (above history.InstanceID, clause string, err error)
+	// Displacement returns why the queue of an instance would not take it back, or "".
+	Displacement func(context.Context, api.Instance, history.QueueAge) (string, error)
+	// Schedules is asked only about a run of a schedule.
+	Schedules scheduled.Runs
+}
+
+// UnknownSteps stands for those of a history that lacks notes, and NoNotes says why that is refused.
+const (
+	UnknownSteps = "steps that are not known"
+	NoNotes      = "the history does not say whether a saga has undone steps, and no running code of this release can replay it; " +
+		"start such code, or check the effects by hand and use --undone keep"
+)
+
+// RewindPlan says what a rewind does to an instance and to those below it.
+type RewindPlan struct {
+	history.Preview
+	Found *api.RewindFindings
+	// Reopening is what its schedule says. It is zero if the rewind is refused for more than an overlap.
+	Reopening scheduled.Reopening
+	// Reached are the instances below it that are rewound, too. KeptFailed are the children whose failures their parents keep.
+	Reached, KeptFailed []history.InstanceID
+}
+
+// Rewind returns the plan of a rewind. It reads each child that the rewind reaches; after the first objection,
+// only those that answer soon. A leader of the previous release needs a guard that is not nil.
+func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
+	if claims(root) {
+		return RewindPlan{Preview: withShortRefusal(ofDecisions(root, guard))}, nil
+	}
+	t := rewoundTree{from: from, choice: choice, guard: guard}
+	req := api.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice, Guard: guard}
+	if err := t.addRoot(ctx, req, root); err != nil {
+		return RewindPlan{}, err
+	}
+	for t.hasUnread() && t.out.Refusal == "" {
+		if err := t.addNext(ctx, req); err != nil {
+			return RewindPlan{}, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, refusedPatience)
+	defer cancel()
+	for t.hasUnread() && !t.out.Incomplete {
+		t.out.Incomplete = t.addNext(ctx, req) != nil // the refusal holds without this child
+	}
+	if t.sum.MoreChildren += len(t.sum.Children) - t.read; t.sum.MoreChildren > 0 {
+		t.plan.Unused = nil // they may apply to the others
+	}
+	t.checkKeptResults()
+	stepnames.Shorten(&t.plan.Plan)
+	again := t.out.Reopening
+	if t.out.Refusal != "" {
+		t.out.Reached, t.out.KeptFailed, t.out.Reopening = nil, nil, scheduled.Reopening{}
+	}
+	if again.Objection == history.ObjectionOverlap { // it comes last, because a job waits until it is over
+		t.refuse(again.Refusal, again.Objection)
+	}
+	t.noteUnnamed()
+	p := t.out
+	p.Plan = &t.plan.Plan
+	if p.Refusal != "" {
+		p.Preview = withShortRefusal(p.Preview)
+		return p, nil
+	}
+	p.Consequences, p.RunsAgain, p.MoreRunAgain = t.consequences(root.Instance), t.sum.Reruns, t.sum.Activities-len(t.sum.Reruns)
+	p.Incomplete = t.sum.MoreChildren > 0 || t.purged > 0
+	return p, nil
+}
+
+// rewoundTree adds up the forecasts of an instance and those below it.
+type rewoundTree struct {
+	from   Source
+	choice history.Undone
+	guard  *history.Guard
+	missed []history.InstanceID // those that have dropped events
+
+	out       RewindPlan
+	plan      treePlan
+	sum       history.RewindForecast // its lists have the same bounds as for one instance
+	events    int64                  // that were read
+	read      int                    // of sum.Children
+	unchecked bool                   // a history lacks notes, and no code can replay it; or that of a parent is gone
+	// These count children by what happens to them.
+	running, purged, refused int
+	firstRefusal             string
+	// named has the codes of the refusal's text if that advises to allow repeats. unnamed counts what it has left out.
+	named   []history.Objection
+	unnamed int
+}
+
+// maxNamed is how many objections of one kind a refusal names.
+const maxNamed = 2
+
+// refuse adds objections to the whole rewind. The text of the first is shown. If that advises to allow repeats, so are
+// those of the others that this would overrule.
+func (t *rewoundTree) refuse(text string, codes ...history.Objection) {
+	t.plan.object(codes...)
+	overruled := slices.DeleteFunc(slices.Clone(codes), func(o history.Objection) bool { return !o.Overrulable() })
+	switch {
+	case t.out.Refusal == "":
+		t.out.Refusal, t.out.Found.Refusal, t.named = Sentences(text), strings.TrimPrefix(text, notRewindable), overruled
+	case len(t.named) == 0 || len(overruled) == 0:
+	case slices.ContainsFunc(overruled, t.hasRoomFor):
+		t.named = append(t.named, overruled...)
+		t.extendRefusal("besides, " + strings.TrimPrefix(text, notRewindable))
+	default:
+		t.unnamed++
+	}
+}
+
+func (t *rewoundTree) hasRoomFor(code history.Objection) bool {
+	count := 0
+	for _, o := range t.named {
+		if o == code {
+			count++
+		}
+	}
+	return count < maxNamed
+}
+
+func (t *rewoundTree) extendRefusal(text string) {
+	t.out.Refusal += " " + Sentences(text)
+	t.out.Found.Refusal += "; " + text
+}
+
+// noteUnnamed warns if allowing repeats would overrule more than the refusal names.
+func (t *rewoundTree) noteUnnamed() {
+	const advice = "; see first what would run, with --allow-repeats --dry-run"
+	switch {
+	case t.unnamed > 0:
+		t.extendRefusal(fmt.Sprintf("the flag also overrules %d more of its sub-orchestrations", t.unnamed) + advice)
+	case len(t.named) > 0 && t.sum.MoreChildren > 0:
+		t.extendRefusal("the flag also applies to sub-orchestrations that were not read" + advice)
+	}
+}
+
+var notRewindable = api.ErrNotRewindable.Error() + ": "
+
+func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f api.Forecast) (err error) {
+	if t.out.Found, err = t.complete(ctx, req, &f); err != nil {
+		return err
+	}
+	t.plan = newTreePlan(f.Rewind.Plan)
+	displaced, err := t.displacement(ctx, f)
+	if err != nil {
+		return err
+	}
+	if displaced != "" {
+		t.out.Undone = nil // no choice helps
+		t.refuse(displaced, history.ObjectionDisplaced)
+	} else if f.Instance.Parent != nil && f.Instance.Status == history.Failed && t.choice.Choice() != history.KeepUndone {
+		above, clause, err := t.from.UndoneAbove(ctx, f.Instance)
+		if err != nil {
+			return err
+		}
+		if len(above) > 0 {
+			t.out.Undone = above
+			t.refuse(fmt.Sprintf("it is a part of %q, %s", above[0].Instance, clause), history.ObjectionKeepOnly)
+		}
+		t.unchecked = t.unchecked || clause != ""
+	}
+	if err := t.guardAlone(ctx, f.Instance); err != nil {
+		return err
+	}
+	if err := t.askSchedule(ctx, f.Instance); err != nil {
+		return err
+	}
+	if f.Obstacle != "" {
+		t.refuse(f.Obstacle, objectionsOf(f.Rewind)...)
+	}
+	t.addRewound(f, false)
+	return nil
+}
+
+// checkKeptResults refuses to repeat a step that the operator has meant to keep. If another step with its name has a
+// result, or may have one, the decision is for that one.
+func (t *rewoundTree) checkKeptResults() {
+	if t.plan.MoreSteps+t.sum.MoreChildren > 0 {
+		return
+	}
+	completed := make(map[string]bool)
+	for _, s := range t.plan.Steps {
+		completed[s.Name] = completed[s.Name] || s.Before == history.WasCompleted
+	}
+	for _, s := range t.plan.Steps {
+		repeats := s.Before == history.WasUnknown && s.Fate != history.FateKeep && s.Reason != history.ReasonUnclaimed
+		if repeats && !completed[s.Name] && t.guard.Has(history.KeepResult, s.Name) && !t.guard.Chooses(history.RunAgain, s.Number, s.Name) {
+			t.refuse(fmt.Sprintf("step %q has no result to keep, and would run again; to prevent that, add --keep-failure %s",
+				s.Name, shell.Join([]string{s.Name})), history.ObjectionNoResult)
+		}
+	}
+}
+
+func (t *rewoundTree) askSchedule(ctx context.Context, in api.Instance) error {
+	r, err := t.from.Schedules.Check(ctx, in, in.Ref.ID, !t.choice.AllowsRepeats())
+	t.out.Reopening, t.out.Found.Scheduled = r, r.Scheduled != nil
+	if r.Objection == history.ObjectionLaterRun {
+		t.refuse(r.Refusal, r.Objection)
+	}
+	return err
+}
+
+// guardAlone refuses the rewind of a child that may have been replaced. Its own guard cannot see that.
+// The plan then has the child as a step of the orchestration above; see rewindways.Above.
+func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) error {
+	if in.Parent == nil || in.Status != history.Failed {
+		return nil
+	}
+	above, clause, err := t.from.WentOnAbove(ctx, in)
+	if above == "" {
+		return err
+	}
+	if t.guard.Has(history.RunAgain, in.Name) {
+		t.plan.Unused = slices.DeleteFunc(t.plan.Unused, func(d history.Decision) bool { return d.Choice == history.RunAgain && d.Step == in.Name })
+		return nil
+	}
+	t.plan.Steps = append(t.plan.Steps, history.PlannedStep{
+		Instance: above, Number: history.NoID, Kind: history.StepChild, Name: in.Name, Target: in.Ref.ID,
+		Before: history.WasFailed, Fate: history.FateDecide, Reason: history.ReasonOvertaken,
+	})
+	t.refuse(fmt.Sprintf("it is a part of %q, %s; look at that orchestration first; only if nothing replaces this one, add --run-again %s",
+		above, clause, shell.Join([]string{in.Name})), history.ObjectionParent)
+	return nil
+}
+
+func (t *rewoundTree) displacement(ctx context.Context, f api.Forecast) (string, error) {
+	if f.Rewind.QueueAge == 0 {
+		return "", nil
+	}
+	return t.from.Displacement(ctx, f.Instance, f.Rewind.QueueAge)
+}
+
+// complete reads a forecast again if its history lacks notes, and adds its undone steps.
+func (t *rewoundTree) complete(ctx context.Context, req api.ForecastRequest, f *api.Forecast) (*api.RewindFindings, error) {
+	req.Found = &api.RewindFindings{Execution: f.Instance.Execution}
+	if f.Rewind.LacksNotes {
+		notes, known, err := t.from.Notes(ctx, req.Instance)
+		if req.Found.Notes = notes; len(notes) > 0 {
+			*f, err = t.from.Forecast(ctx, req)
+		}
+		if err != nil {
+			return nil, err
+		}
+		t.unchecked = t.unchecked || !known
+		if !known && f.Rewind.NeedsNotes && f.Obstacle == "" && len(f.Rewind.Undone) == 0 && t.choice.Choice() != history.KeepUndone {
+			f.Obstacle, f.Rewind.Undone = NoNotes, []history.UndoneStep{{Instance: req.Instance.ID, Step: UnknownSteps}}
+			if p := f.Rewind.Plan; p != nil {
+				p.Objections = append(p.Objections, history.ObjectionKeepOnly)
+			}
+		}
+	}
+	undone := f.Rewind.Undone
+	t.out.Undone = append(t.out.Undone, undone[:min(len(undone), history.MaxReruns-len(t.out.Undone))]...)
+	return req.Found, nil
+}
+
+func (t *rewoundTree) hasUnread() bool { return t.read < len(t.sum.Children) && t.events < maxEvents }
+
+func (t *rewoundTree) addNext(ctx context.Context, req api.ForecastRequest) error {
+	child := t.sum.Children[t.read]
+	req.Instance.ID, req.Child, req.Guard = child.ID, &child, t.guard.ForChildren()
+	if err := t.addChild(ctx, req); err != nil {
+		return fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
+	}
+	t.read++
+	return nil
+}
+
+func (t *rewoundTree) addChild(ctx context.Context, req api.ForecastRequest) error {
+	id := req.Child.ID
+	switch f, err := t.from.Forecast(ctx, req); {
+	case errors.Is(err, api.ErrNotFound) && req.Child.MustExist && !t.choice.AllowsRepeats():
+		t.plan.correct(id, history.FateDecide, history.ReasonChildGone)
+		t.refuse(fmt.Sprintf("its sub-orchestration %q does not exist, so it would start from the beginning, and repeat "+
+			"whatever it has done; add --allow-repeats if that does no harm", id), history.ObjectionChildGone)
+	case errors.Is(err, api.ErrNotFound):
+		t.purged++
+		t.plan.correct(id, history.FateRun, history.ReasonNewKey)
+	case errors.Is(err, api.ErrExists):
+		t.plan.correct(id, history.FateKeep, history.ReasonReplaced)
+		t.addRefused(id, "another instance has its ID")
+	case err != nil:
+		return err
+	case req.Child.WasKeptOutBy(f.Instance.Parent) && !t.choice.AllowsRepeats():
+		t.plan.correct(id, history.FateDecide, history.ReasonTakenID)
+		t.refuse(fmt.Sprintf("its sub-orchestration %q was not started because another run has that ID, and it would get the outcome of that run, "+
+			"whose input may differ; add --allow-repeats if that run does the same work, or else purge that run first", id), history.ObjectionTakenID)
+		if api.RewoundWithParent(f.Instance.Status) { // the same flag would overrule the objections of that run
+			return t.addFailedChild(ctx, req, f)
+		}
+	case api.RewoundWithParent(f.Instance.Status):
+		return t.addFailedChild(ctx, req, f)
+	case req.Child.WasKeptOutBy(f.Instance.Parent):
+		t.plan.correct(id, history.FateKeep, history.ReasonAdopted)
+	case f.Instance.Status.Ended():
+		t.sum.Results++
+		t.plan.correct(id, history.FateKeep, history.ReasonResultKept)
+	default:
+		t.running++
+		t.plan.correct(id, history.FateKeep, history.ReasonAwaited)
+	}
+	return nil
+}
+
+// addFailedChild refuses the whole tree if the child needs a choice. If no choice would help, it only fails again.
+// The message of its parent does not bring it the notes that it lacks, so its forecast stays as it is.
+func (t *rewoundTree) addFailedChild(ctx context.Context, req api.ForecastRequest, f api.Forecast) error {
+	id, whole := req.Child.ID, f
+	displaced, err := t.displacement(ctx, f)
+	if err == nil {
+		_, err = t.complete(ctx, req, &whole)
+	}
+	switch codes := objectionsOf(whole.Rewind); {
+	case err != nil:
+		return err
+	case whole.Obstacle != "" && (len(whole.Rewind.Undone) > 0 || displaced == "" && slices.ContainsFunc(codes, history.Objection.Overrulable)):
+		t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, strings.TrimPrefix(whole.Obstacle, notRewindable)), codes...)
+		f = whole
+	case t.choice.Choice() == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone):
+		t.refuse(fmt.Sprintf("an earlier release has undone steps of its sub-orchestration %q; rewind that one first", id), history.ObjectionKeepOnly)
+	case displaced != "" || f.Obstacle != "":
+		t.events += f.Instance.HistoryEvents
+		t.addRefused(id, cmp.Or(displaced, f.Obstacle))
+		return nil
+	}
+	if f.Rewind.Uncancels && !req.Child.Canceled && !t.choice.AllowsRepeats() && !slices.Contains(objectionsOf(f.Rewind), history.ObjectionCanceled) {
+		t.refuse(fmt.Sprintf("its sub-orchestration %q was canceled, and would forget that and do the rest of its work; "+
+			"leave it as it is with --keep-failure, or add --allow-repeats to take the cancellation back", id), history.ObjectionCanceled)
+	}
+	t.out.Reached = append(t.out.Reached, id)
+	t.plan.addChild(f.Rewind.Plan)
+	t.addRewound(f, req.Child.Conditional)
+	return nil
+}
+
+// objectionsOf returns the codes of a forecast. That of an instance whose status allows no rewind has no plan.
+func objectionsOf(f history.RewindForecast) []history.Objection {
+	if f.Plan == nil {
+		return nil
+	}
+	return f.Plan.Objections
+}
+
+func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
+	t.plan.correct(id, history.FateKeep, history.ReasonStaysFailed)
+	if t.refused++; t.refused == 1 {
+		t.firstRefusal = fmt.Sprintf("The sub-orchestration %q fails again. %s", id, Sentences(reason))
+	}
+}
+
+func (t *rewoundTree) addRewound(f api.Forecast, conditional bool) {
+	one, sum := f.Rewind, &t.sum
+	t.events += f.Instance.HistoryEvents
+	if f.Instance.HasDroppedEvents {
+		t.missed = append(t.missed, f.Instance.Ref.ID)
+	}
+	sum.Activities += one.Activities
+	sum.Unclear += one.Unclear
+	sum.Calls += one.Calls
+	sum.Results += one.Results
+	t.out.KeptFailed = append(t.out.KeptFailed, rewindways.KeptFailed(one.Plan)...)
+	sum.Unrepeatable = stepnames.List(sum.Unrepeatable).With(one.Unrepeatable...)
+	for _, r := range one.Reruns[:min(len(one.Reruns), history.MaxReruns-len(sum.Reruns))] {
+		r.Conditional = r.Conditional || conditional
+		sum.Reruns = append(sum.Reruns, r)
+	}
+	room := min(len(one.Children), history.MaxWantedChildren-len(sum.Children))
+	for _, c := range one.Children[:room] {
+		c.Conditional = c.Conditional || conditional
+		sum.Children = append(sum.Children, c)
+	}
+	sum.MoreChildren += one.MoreChildren + len(one.Children) - room
+}
