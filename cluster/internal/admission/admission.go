@@ -3,13 +3,13 @@ package admission
 import (
 	"context"
 	"fmt"
-	"math"
 	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/quota"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -43,9 +43,8 @@ type Gate struct {
 // admitted is what clients have started in a task hub.
 type admitted struct {
 	mu sync.Mutex // guards the fields below
-	// starts is how many may start now, as of refilled.
-	starts   float64
-	refilled time.Time
+	// starts is what they use of the rate.
+	starts quota.Usage
 	// open is how many orchestrations had not ended when they were counted, and how many were
 	// admitted since. bytes is how much was stored then.
 	open    int64
@@ -150,16 +149,11 @@ func (h *admitted) admit(now time.Time, limits history.HubLimits, count func() (
 	if most := limits.StoredBytes; most > 0 && h.bytes >= most {
 		return &api.LimitError{Limit: fmt.Sprintf("it has stored %d bytes, and its limit is %d (stored-bytes)", h.bytes, most), RetryAfter: bytesRetry}
 	}
-	if rate := float64(limits.StartsPerSecond); rate > 0 {
-		if now.After(h.refilled) { // later starts may have overtaken this one
-			h.starts, h.refilled = h.starts+rate*now.Sub(h.refilled).Seconds(), now
-		}
-		h.starts = min(rate, h.starts)
-		if h.starts < 1 {
-			after := time.Duration(math.Ceil((1 - h.starts) / rate * float64(time.Second)))
+	if rate := (quota.Limit{Count: limits.StartsPerSecond, Per: time.Second}); rate.Count > 0 {
+		if ok, after := h.starts.Admits(rate, rate.Whole(), now); !ok {
 			return &api.LimitError{Limit: fmt.Sprintf("its limit is %d starts a second (starts-per-second)", limits.StartsPerSecond), RetryAfter: after}
 		}
-		h.starts--
+		h.starts.Tokens--
 	}
 	h.open++
 	return nil

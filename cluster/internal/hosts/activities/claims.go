@@ -122,7 +122,7 @@ func (w *Runner) falseClaims(all []contract.Heartbeat, epoch uint64) (ids []cont
 func (a *attempt) giveSharesUp() {
 	for _, g := range a.limits {
 		if g.limits.AtOncePerCluster > 0 {
-			g.share.atOnce = 0
+			g.share.AtOnce = 0
 			g.views++
 		}
 	}

@@ -27,7 +27,7 @@ func (w *Runner) lendInGo(from peer.NodeID, p *workPartition, task contract.Acti
 	}
 	for _, g := range limits {
 		g.count(&task, -1)
-		g.shared.tokens++
+		g.inCluster.Tokens++
 	}
 	switch why {
 	case gateway.Limited:

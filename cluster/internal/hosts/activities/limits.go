@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/internal/quota"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
@@ -27,17 +28,15 @@ func hubOf(scope string) (history.TaskHub, bool) {
 type allowance struct {
 	scope       string
 	limits      reprise.ActivityLimits
-	used        time.Time // when an attempt last wanted to begin
-	running     int       // functions
-	overdue     int       // those of them whose attempt is over
-	inGoWorkers int       // those of them that count only towards the limits of the cluster
-	ofGoWorkers bool      // the node does not bind the activity, so Go workers state the limits; see golimits.go
-	begun       bucket    // for the rate of the node
+	used        time.Time   // when an attempt last wanted to begin
+	inCluster   quota.Usage // by the functions here, of the limits of the cluster
+	onNode      quota.Usage // of the limits of the node; Go workers have their own
+	overdue     int         // functions whose attempt is over
+	ofGoWorkers bool        // the node does not bind the activity, so Go workers state the limits; see golimits.go
 	// share is the part of the cluster's limits that this node may use; see shares.go.
-	share  share
-	view   uint64 // the hash of the view from which share was computed
-	views  uint64 // how often view has changed, or a part of share was lent
-	shared bucket // for this node's share of the cluster's rate
+	share quota.Share
+	view  uint64 // the hash of the view from which share was computed
+	views uint64 // how often view has changed, or a part of share was lent
 	loans
 	// refused are the nodes that wait for room. waking is true while a timer runs that will
 	// tell them.
@@ -45,42 +44,21 @@ type allowance struct {
 	waking  bool
 }
 
-// bucket limits a rate: each attempt takes a token, and tokens come back with time.
-type bucket struct {
-	tokens float64
-	since  time.Time // when tokens was computed
+func (g *allowance) perNode() quota.Limit {
+	return quota.Limit{AtOnce: g.limits.AtOnce, Count: g.limits.Rate.Count, Per: g.limits.Rate.Per}
 }
 
-// wait returns how long it takes until there is a token.
-func (b *bucket) wait(r reprise.Rate, now time.Time) time.Duration {
-	if r.Per <= 0 {
-		return 0
-	}
-	if r.Count == 0 {
-		return r.Per // never, until the share grows
-	}
-	per := float64(r.Per) / float64(r.Count)
-	if b.since.IsZero() {
-		b.tokens = float64(r.Count)
-	} else {
-		b.tokens += float64(now.Sub(b.since)) / per
-	}
-	b.tokens = min(b.tokens, float64(r.Count))
-	b.since = now
-	if b.tokens >= 1 {
-		return 0
-	}
-	return max(time.Duration((1-b.tokens)*per), time.Millisecond)
+func (g *allowance) perCluster() quota.Limit {
+	return quota.Limit{AtOnce: g.limits.AtOncePerCluster, Count: g.limits.RatePerCluster.Count, Per: g.limits.RatePerCluster.Per}
 }
 
 // settleRate adds the tokens that this node has earned so far with its part of the cluster's rate. Call it before
 // that part grows or is lent, so that no token is earned twice.
 func (g *allowance) settleRate(now time.Time) {
-	r := reprise.Rate{Count: g.held().rate, Per: g.limits.RatePerCluster.Per}
-	if r.Count == 0 {
-		g.shared = bucket{since: now}
+	held := g.held()
+	if g.inCluster.Refill(g.perCluster(), held, now); held.Count == 0 {
+		g.inCluster.Tokens = 0
 	}
-	g.shared.wait(r, now)
 }
 
 // allowance returns the limits of a scope. Call with mu held.
@@ -105,8 +83,8 @@ func (w *Runner) allowance(scope string) *allowance {
 
 // count counts a function that begins (1) or has returned (-1).
 func (g *allowance) count(task *contract.ActivityTask, n int) {
-	if g.running += n; task.ForGoWorker {
-		g.inGoWorkers += n
+	if g.inCluster.Running += n; !task.ForGoWorker {
+		g.onNode.Running += n
 	}
 }
 
@@ -135,9 +113,9 @@ func (w *Runner) admit(activity string, task *contract.ActivityTask, from peer.N
 	}
 	for _, g := range limits {
 		if !task.ForGoWorker {
-			g.begun.tokens--
+			g.onNode.Tokens--
 		}
-		g.shared.tokens--
+		g.inCluster.Tokens--
 		g.count(task, 1)
 	}
 	return limits, 0
@@ -146,13 +124,13 @@ func (w *Runner) admit(activity string, task *contract.ActivityTask, from peer.N
 // hasRoom reports whether the limits of a scope allow another attempt. If not, the node that asked is told
 // when they do. Call with mu held.
 func (w *Runner) hasRoom(g *allowance, task *contract.ActivityTask, from peer.NodeID) bool {
-	l, now := g.limits, time.Now()
+	own, now := g.perNode(), time.Now()
 	if g.used = now; task.ForGoWorker {
-		l.AtOnce, l.Rate = 0, reprise.Rate{} // each worker has its own
+		own = quota.Limit{} // each worker has its own
 	}
-	var usable share
+	var usable quota.Share
 	if g.sharedByCluster() {
-		if want := g.lower(w.view(g), w.cfg.Self); !want.within(g.share) {
+		if want := g.lower(w.view(g), w.cfg.Self); !want.Within(g.share) {
 			chans.Signal(w.moreShares)
 		}
 		if !w.dispatcher.sees(from) {
@@ -161,28 +139,20 @@ func (w *Runner) hasRoom(g *allowance, task *contract.ActivityTask, from peer.No
 		}
 		usable = g.usable(now)
 	}
-	if l.AtOnce > 0 && g.running-g.inGoWorkers >= l.AtOnce {
-		g.refused[from] = true
-		return false
+	onNode, nodeWait := g.onNode.Admits(own, own.Whole(), now)
+	inCluster, clusterWait := g.inCluster.Admits(g.perCluster(), usable, now)
+	if onNode && inCluster {
+		return true
 	}
-	if l.AtOncePerCluster > 0 && g.running >= usable.atOnce {
-		w.noteShortage(g, task, now)
-		g.refused[from] = true
-		return false
-	}
-	forShare := g.shared.wait(reprise.Rate{Count: usable.rate, Per: l.RatePerCluster.Per}, now)
-	if forShare > 0 {
+	if !inCluster && (onNode || nodeWait > 0) { // a full node has no use for a larger share
 		w.noteShortage(g, task, now)
 	}
-	if wait := max(g.begun.wait(l.Rate, now), forShare); wait > 0 {
-		g.refused[from] = true
-		if !g.waking {
-			g.waking = true
-			w.cfg.Tasks.Go(func() { w.wake(g, wait) })
-		}
-		return false
+	g.refused[from] = true
+	if wait := max(nodeWait, clusterWait); wait > 0 && !g.waking {
+		g.waking = true
+		w.cfg.Tasks.Go(func() { w.wake(g, wait) })
 	}
-	return true
+	return false
 }
 
 // awaitReturn waits for a function that runs on although its attempt is over. Until it returns, it

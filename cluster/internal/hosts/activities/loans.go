@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/quota"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -40,9 +41,9 @@ const (
 
 // loans is what a node has lent and borrowed in one scope. The runner's mu guards it.
 type loans struct {
-	borrowed map[peer.NodeID]share     // by lender
-	useless  map[peer.NodeID]time.Time // when that node last could not have run an attempt that was refused here
-	recalls  uint64                    // how often a lender may have taken a loan back
+	borrowed map[peer.NodeID]quota.Share // by lender
+	useless  map[peer.NodeID]time.Time   // when that node last could not have run an attempt that was refused here
+	recalls  uint64                      // how often a lender may have taken a loan back
 
 	lent  map[peer.NodeID]loan // by borrower
 	line  []request            // of the nodes that can run nothing without a loan, longest wait first
@@ -51,7 +52,7 @@ type loans struct {
 }
 
 type loan struct {
-	share
+	quota.Share
 	renewed time.Time
 }
 
@@ -77,22 +78,22 @@ type borrowAnswer struct {
 }
 
 // held returns the own share with all that is borrowed.
-func (g *allowance) held() share {
-	return g.share.plus(g.allBorrowed()).meet(share{g.limits.AtOncePerCluster, g.limits.RatePerCluster.Count})
+func (g *allowance) held() quota.Share {
+	return g.share.Plus(g.allBorrowed()).Min(g.perCluster().Whole())
 }
 
-func (g *allowance) allBorrowed() (sum share) {
+func (g *allowance) allBorrowed() (sum quota.Share) {
 	for _, s := range g.borrowed {
-		sum = sum.plus(s)
+		sum = sum.Plus(s)
 	}
 	return sum
 }
 
 // usable returns what new attempts may use. After its turn, a node keeps a place free for the first in line.
-func (g *allowance) usable(now time.Time) share {
+func (g *allowance) usable(now time.Time) quota.Share {
 	s := g.held()
-	if len(g.line) > 0 && g.share.atOnce > 0 && g.turnIsOver(now) {
-		s.atOnce--
+	if len(g.line) > 0 && g.share.AtOnce > 0 && g.turnIsOver(now) {
+		s.AtOnce--
 	}
 	return s
 }
@@ -172,17 +173,16 @@ func (w *Runner) borrowRequest(g *allowance, now time.Time) (req borrowRequest, 
 		return req, nil
 	}
 	view := w.view(g)
-	if !g.lower(view, w.cfg.Self).within(g.share) {
+	if !g.lower(view, w.cfg.Self).Within(g.share) {
 		return req, nil // its own share comes first
 	}
-	held := g.held()
 	req = borrowRequest{
 		Scope: g.scope, View: view.hash, Useless: slices.Sorted(maps.Keys(g.useless)),
-		Empty: g.limits.AtOncePerCluster > 0 && held.atOnce == 0 || g.limits.RatePerCluster.Count > 0 && held.rate == 0,
+		Empty: g.perCluster().Starves(g.held()),
 	}
-	inUse := now.Sub(g.used) <= demandLasts || g.limits.AtOncePerCluster > 0 && g.running > g.share.atOnce
+	inUse := now.Sub(g.used) <= demandLasts || g.limits.AtOncePerCluster > 0 && g.inCluster.Running > g.share.AtOnce
 	for _, node := range view.nodes {
-		if _, lends := g.borrowed[node]; lends && inUse || slices.Contains(req.Useless, node) && g.entitled(view, node) != (share{}) {
+		if _, lends := g.borrowed[node]; lends && inUse || slices.Contains(req.Useless, node) && g.entitled(view, node) != (quota.Share{}) {
 			lenders = append(lenders, node)
 		}
 	}
@@ -191,17 +191,17 @@ func (w *Runner) borrowRequest(g *allowance, now time.Time) (req borrowRequest, 
 
 // accept takes the answer of a lender, and reports whether the loan has grown.
 func (g *allowance) accept(lender peer.NodeID, answer borrowAnswer, now time.Time) (grown bool) {
-	total := share{answer.AtOnce, answer.Rate}
+	total := quota.Share{AtOnce: answer.AtOnce, Count: answer.Rate}
 	if total == g.borrowed[lender] {
 		return false
 	}
-	grown = !total.within(g.borrowed[lender])
+	grown = !total.Within(g.borrowed[lender])
 	g.settleRate(now)
-	g.shared.tokens += answer.Tokens
+	g.inCluster.Tokens += answer.Tokens
 	if g.borrowed == nil {
-		g.borrowed = make(map[peer.NodeID]share)
+		g.borrowed = make(map[peer.NodeID]quota.Share)
 	}
-	if g.borrowed[lender] = total; total == (share{}) {
+	if g.borrowed[lender] = total; total == (quota.Share{}) {
 		delete(g.borrowed, lender)
 	}
 	return grown
@@ -223,25 +223,25 @@ func (w *Runner) handleBorrow(_ context.Context, from peer.NodeID, req borrowReq
 	var answer borrowAnswer
 	if slices.Contains(req.Useless, w.cfg.Self) {
 		starves := g.queue(from, req, now)
-		switch whole := g.share.plus(g.allLent()) == own; {
+		switch whole := g.share.Plus(g.allLent()) == own; {
 		case !whole, len(g.line) > 0 && g.line[0].from != from:
 		case w.refusesAll() || now.Sub(g.used) > demandLasts:
 			// Half, because other nodes may ask, too.
-			answer.Tokens = g.lend(from, share{(max(g.share.atOnce-g.running, 0) + 1) / 2, (g.share.rate + 1) / 2}, now)
+			answer.Tokens = g.lend(from, quota.Share{AtOnce: (max(g.share.AtOnce-g.inCluster.Running, 0) + 1) / 2, Count: (g.share.Count + 1) / 2}, now)
 		case starves && g.turnIsOver(now):
-			answer.Tokens = g.lend(from, g.share.meet(share{1, 1}), now)
+			answer.Tokens = g.lend(from, g.share.Min(quota.Share{AtOnce: 1, Count: 1}), now)
 		}
 	}
 	if l, ok := g.lent[from]; ok {
-		g.lent[from] = loan{l.share, now}
-		answer.AtOnce, answer.Rate = l.atOnce, l.rate
+		g.lent[from] = loan{l.Share, now}
+		answer.AtOnce, answer.Rate = l.AtOnce, l.Count
 	}
 	return answer, nil
 }
 
-func (g *allowance) allLent() (sum share) {
+func (g *allowance) allLent() (sum quota.Share) {
 	for _, l := range g.lent {
-		sum = sum.plus(l.share)
+		sum = sum.Plus(l.Share)
 	}
 	return sum
 }
@@ -264,15 +264,15 @@ func (g *allowance) queue(from peer.NodeID, req borrowRequest, now time.Time) (s
 }
 
 // lend lends a part of the own share, unless running attempts need it. It returns the tokens that go with it.
-func (g *allowance) lend(to peer.NodeID, part share, now time.Time) (tokens float64) {
-	left := share{g.share.atOnce - part.atOnce, g.share.rate - part.rate}
-	if part == (share{}) || g.limits.AtOncePerCluster > 0 && g.running > left.atOnce {
+func (g *allowance) lend(to peer.NodeID, part quota.Share, now time.Time) (tokens float64) {
+	left := g.share.Minus(part)
+	if part == (quota.Share{}) || g.limits.AtOncePerCluster > 0 && g.inCluster.Running > left.AtOnce {
 		return 0
 	}
 	g.settleRate(now)
-	if part.rate > 0 {
-		tokens = max(min(g.shared.tokens, float64(g.share.rate))-float64(left.rate), 0)
-		g.shared.tokens -= tokens
+	if part.Count > 0 {
+		tokens = max(min(g.inCluster.Tokens, float64(g.share.Count))-float64(left.Count), 0)
+		g.inCluster.Tokens -= tokens
 	}
 	g.share, g.moved = left, now
 	g.views++ // what the others are about to confirm is outdated
@@ -280,7 +280,7 @@ func (g *allowance) lend(to peer.NodeID, part share, now time.Time) (tokens floa
 	if g.lent == nil {
 		g.lent = make(map[peer.NodeID]loan)
 	}
-	g.lent[to] = loan{g.lent[to].plus(part), now}
+	g.lent[to] = loan{g.lent[to].Plus(part), now}
 	g.line = slices.DeleteFunc(g.line, func(r request) bool { return r.from == to })
 	return tokens
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/quota"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -30,27 +31,6 @@ const (
 	// shareTurn is for how long a node keeps its share if there is not one for each.
 	shareTurn = 30 * time.Second
 )
-
-// share is how much of a cluster's limits a node may use.
-type share struct{ atOnce, rate int }
-
-// within reports whether s is not larger than other.
-func (s share) within(other share) bool { return s.atOnce <= other.atOnce && s.rate <= other.rate }
-
-// meet returns the smaller of both limits each.
-func (s share) meet(other share) share {
-	return share{min(s.atOnce, other.atOnce), min(s.rate, other.rate)}
-}
-
-func (s share) plus(other share) share { return share{s.atOnce + other.atOnce, s.rate + other.rate} }
-
-// part returns the part of a limit that belongs to the node at a place among n.
-func part(limit, n, place int) int {
-	if limit%n > place {
-		return limit/n + 1
-	}
-	return limit / n
-}
 
 // sharesRequest asks whether a node sees the same nodes and keeps to its share.
 type sharesRequest struct {
@@ -143,13 +123,12 @@ func (d *Dispatcher) sees(node peer.NodeID) bool {
 }
 
 // entitled returns the share of a node in a view. Call with the runner's mu held.
-func (g *allowance) entitled(view sharersView, node peer.NodeID) share {
+func (g *allowance) entitled(view sharersView, node peer.NodeID) quota.Share {
 	place := slices.Index(view.nodes, node)
 	if place < 0 {
-		return share{}
+		return quota.Share{}
 	}
-	n := len(view.nodes)
-	return share{part(g.limits.AtOncePerCluster, n, place), part(g.limits.RatePerCluster.Count, n, place)}
+	return g.perCluster().Nth(place, len(view.nodes))
 }
 
 // keepShares updates the shares of this node until ctx ends.
@@ -186,12 +165,12 @@ func (w *Runner) sharedLimits() (shared []*allowance) {
 		w.allowance(scope) // so that its share is there when the first attempt comes
 	}
 	for scope, g := range w.allowances {
-		if g.ofGoWorkers && !w.followGoWorkers(g) && g.running == 0 && time.Since(g.used)-hubIdle > g.limits.RatePerCluster.Per {
+		if g.ofGoWorkers && !w.followGoWorkers(g) && g.inCluster.Running == 0 && time.Since(g.used)-hubIdle > g.limits.RatePerCluster.Per {
 			delete(w.allowances, scope)
 			continue
 		}
 		if _, ofHub := hubOf(scope); ofHub {
-			if g.running == 0 && time.Since(g.used) > hubIdle && time.Since(g.asked) > hubIdle {
+			if g.inCluster.Running == 0 && time.Since(g.used) > hubIdle && time.Since(g.asked) > hubIdle {
 				delete(w.allowances, scope)
 				continue
 			}
@@ -216,7 +195,7 @@ func (w *Runner) keepShare(ctx context.Context, g *allowance) {
 		w.mu.Unlock()
 		return
 	}
-	if g.moved = time.Now(); !g.shared.since.IsZero() { // otherwise its bucket begins full
+	if g.moved = time.Now(); !g.inCluster.IsNew() { // otherwise it begins with all tokens
 		g.settleRate(g.moved)
 	}
 	g.share = want
@@ -243,7 +222,7 @@ func (w *Runner) knowsAllPeers() bool {
 
 // lowerShare computes the share of a scope's limits from the present view, and lowers the one in use if it
 // is larger. It returns the view, the computed share, and how often the view has changed.
-func (w *Runner) lowerShare(scope string) (view sharersView, want share, views uint64) {
+func (w *Runner) lowerShare(scope string) (view sharersView, want quota.Share, views uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	g := w.allowance(scope)
@@ -253,22 +232,22 @@ func (w *Runner) lowerShare(scope string) (view sharersView, want share, views u
 }
 
 // lacks reports whether the share in use is smaller than it may be, and the rest is not lent on purpose.
-func (w *Runner) lacks(g *allowance, want share) bool {
+func (w *Runner) lacks(g *allowance, want quota.Share) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return !g.keepsLending(time.Now()) && !want.within(g.share)
+	return !g.keepsLending(time.Now()) && !want.Within(g.share)
 }
 
 // lower lowers the share to the one in a view, which it returns. Call with the runner's mu
 // held.
-func (g *allowance) lower(view sharersView, self peer.NodeID) (want share) {
+func (g *allowance) lower(view sharersView, self peer.NodeID) (want quota.Share) {
 	if g.view != view.hash {
 		g.view = view.hash
 		g.views++
 		g.endLoans()
 	}
 	want = g.entitled(view, self)
-	g.share = g.share.meet(want)
+	g.share = g.share.Min(want)
 	return want
 }
 
@@ -310,5 +289,5 @@ func (w *Runner) keepsToShare(scope string, view sharersView, asker peer.NodeID)
 	g := w.allowance(scope)
 	delete(g.borrowed, asker)
 	g.recalls++
-	return g.limits.AtOncePerCluster == 0 || g.running <= g.entitled(view, w.cfg.Self).plus(g.allBorrowed()).atOnce
+	return g.limits.AtOncePerCluster == 0 || g.inCluster.Running <= g.entitled(view, w.cfg.Self).Plus(g.allBorrowed()).AtOnce
 }

@@ -166,7 +166,7 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task contract.Activity
 	}
 	if cancel == nil {
 		for _, g := range limits {
-			g.running--
+			g.count(&task, -1)
 		}
 		w.lent.refused[from] = true
 		return verdictNoWorker
