@@ -29,7 +29,7 @@ func (h *Hosts) newGateway() *gateway.Gateway {
 	return gateway.New(gateway.Config{
 		Own: builtInNames(), Dev: h.cfg.Dev, Self: h.self, RPC: h.rpc, Log: h.log, Ctx: h.ctx, Changed: func() { h.Pool.GoWorkersChanged() },
 		Adopt: h.adopt, Closed: h.takesNoWork, Refuses: h.refusesGoWorker, BoundAs: h.BoundAs,
-		Memory: h.memory, Withdrawn: h.IsWithdrawn,
+		Memory: h.memory, Withdrawn: h.IsWithdrawn, FormatLevel: h.layouts.FormatLevel,
 		StillConnected: func(ctx context.Context, w *history.Worker) bool { return h.Pool.Inspector.StillConnected(ctx, w) },
 		Nodes:          func() int { return len(h.layouts.Current().Nodes) },
 		Address: func() string {

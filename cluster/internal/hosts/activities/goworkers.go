@@ -78,20 +78,23 @@ func (d *Dispatcher) GoWorkersChanged() {
 }
 
 func newGoIndex(self peer.NodeID, workers []history.Worker, nearness func(peer.NodeID) nearby.Nearness) *goIndex {
-	var all []history.Worker
+	var all []gateway.Connection
 	for _, w := range workers {
 		all = append(all, gateway.ByNode(w)...)
 	}
 	x := &goIndex{groups: make(map[slots.User]goGroup), scopes: make(map[string]*goScope)}
 	hubSlots := make(map[[2]string]*int)
 	for i := range all {
-		w, node := &all[i], peer.NodeID(all[i].Node)
+		w, node := &all[i].Worker, peer.NodeID(all[i].Node)
 		hubAtNode := [2]string{string(w.Hub), w.Node}
 		if hubSlots[hubAtNode] == nil {
 			hubSlots[hubAtNode] = new(int)
 		}
 		*hubSlots[hubAtNode] += w.Limits[history.ActivityWork]
 		for _, name := range w.Names[history.ActivityWork] {
+			if !all[i].Runs(name) {
+				continue
+			}
 			u := slots.User{Hub: w.Hub, Activity: name}
 			if x.groups[u] == nil {
 				x.groups[u] = make(goGroup)

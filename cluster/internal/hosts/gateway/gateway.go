@@ -46,6 +46,8 @@ type Config struct {
 	// Nodes returns how many nodes there are, and Address that of this one for clients. Neither blocks.
 	Nodes   func() int
 	Address func() string
+	// FormatLevel returns that of the cluster. It does not block.
+	FormatLevel func() int
 	// StillConnected reports whether the process of a worker with side connections has another one than w. It asks other nodes.
 	StillConnected func(ctx context.Context, w *history.Worker) bool
 	// Write brings writes to the leader of their partition, and calls done with a verdict for each. It does not block.
@@ -160,6 +162,9 @@ func (g *Gateway) takeOffer(l *link, o workerwire.Offer) error {
 		err = workerwire.Send(l.conn, workerwire.NoteWelcome, welcome)
 		g.openRoom(l)
 		l.cancelRefused()
+	}
+	if l.offered = time.Now(); !l.isSide {
+		l.refillRates(l.offered)
 	}
 	l.worker, g.links[w.ID] = w, l
 	g.noteWithdrawn(l)

@@ -195,7 +195,7 @@ func (le *Lease) end(runsOn bool) contract.ActivityResult {
 
 // noteReturn notes that the function of an attempt has returned, or that nobody will say so. Call with mu held.
 func (le *Lease) noteReturn() {
-	slots.Add(le.link.room.functions, le.activity, -1)
+	le.link.room.countFunction(le.activity, -1)
 	le.hold(0, le.result)
 	if le.returned != nil {
 		close(le.returned)

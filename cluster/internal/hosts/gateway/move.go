@@ -40,10 +40,8 @@ func (g *Gateway) beginMove(worker string) *link {
 	if l == nil || l.leaving || l.lapsed || g.cfg.Dev || len(l.leases) > workerwire.MaxClaims {
 		return nil
 	}
-	for _, until := range l.room.spent {
-		if until.After(time.Now()) { // the next node would not know what it has used of its rate
-			return nil
-		}
+	if !l.refillRates(time.Now()) { // the next node would not know what it has used of its rate
+		return nil
 	}
 	l.moving, l.leaving = true, true
 	return l

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/quota"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
@@ -20,6 +21,11 @@ func TestWorkerStaysIfAMoveWouldDisturbIt(t *testing.T) {
 			}
 		}
 	}
+	useRate := func(_ *Gateway, l *link) {
+		l.room.limits["b"] = &activityLimit{perWorker: quota.Limit{Count: 1, Per: time.Minute}}
+		l.refillRates(time.Now())
+		l.room.limits["b"].Tokens--
+	}
 	for name, c := range map[string]struct {
 		prepare func(*Gateway, *link)
 		moves   bool
@@ -27,7 +33,7 @@ func TestWorkerStaysIfAMoveWouldDisturbIt(t *testing.T) {
 		"it can claim its attempts": {hold(workerwire.MaxClaims), true},
 		"it cannot claim them all":  {hold(workerwire.MaxClaims + 1), false},
 		"a turn runs":               {func(_ *Gateway, l *link) { l.calls++ }, false},
-		"it has used a rate":        {func(_ *Gateway, l *link) { l.room.spent["b"] = time.Now().Add(time.Minute) }, false},
+		"it has used a rate":        {useRate, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

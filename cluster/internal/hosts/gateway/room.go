@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -75,32 +74,21 @@ type need struct {
 
 // linkRoom is what a worker's attempts use. The gateway's mu guards it.
 type linkRoom struct {
-	attempts  int
-	slots     slots.Table
-	functions map[string]int       // by activity; with those that run on
-	spent     map[string]time.Time // until when the attempts that have begun use up the rate of an activity
+	attempts int
+	slots    slots.Table
+	limits   map[string]*activityLimit // of the activities that have any; a function that runs on counts
 
 	maxBytes   int
 	largeBytes int
 	large      map[string]int // bytes by activity
 }
 
-func checkLimits(all map[string]history.ActivityLimits) error {
-	for name, limits := range all {
-		for _, l := range []history.ActivityLimit{limits.PerWorker, limits.PerCluster} {
-			if l.AtOnce < 0 || l.Count < 0 || l.Per < 0 || l.Count > 0 != (l.Per > 0) {
-				return fmt.Errorf("the worker's limits of activity %.64q are invalid: %+v", name, l)
-			}
-		}
-	}
-	return nil
-}
-
 func newLinkRoom(o workerwire.Offer) linkRoom {
-	return linkRoom{
-		functions: make(map[string]int), spent: make(map[string]time.Time), large: make(map[string]int),
-		maxBytes: int(min(max(o.AttemptBytes, 1), maxAttemptBytes)),
+	limits := make(map[string]*activityLimit)
+	for name, l := range o.About.ActivityLimits {
+		limits[name] = newActivityLimit(l)
 	}
+	return linkRoom{limits: limits, large: make(map[string]int), maxBytes: int(min(max(o.AttemptBytes, 1), maxAttemptBytes))}
 }
 
 // openRoom lets a worker get attempts, after its first offer. Call with mu held.
@@ -149,8 +137,8 @@ func (g *Gateway) Take(task *contract.ActivityTask, hooks Hooks, from peer.NodeI
 		g.await(hub, &waiter{need: n, tell: tell}, 0)
 		return nil, Full
 	}
-	if limit := l.worker.Go.ActivityLimits[task.Name].PerWorker; limit.Count > 0 {
-		l.room.spent[task.Name] = now.Add(max(l.room.spent[task.Name].Sub(now), 0) + limit.Per/time.Duration(limit.Count))
+	if a := l.room.limits[task.Name]; a != nil {
+		a.Tokens--
 	}
 	le := g.lease(l, task, hooks)
 	if le.invited = n.invites == l.worker.Go.Process; named {
@@ -212,13 +200,9 @@ func (l *link) refuses(n need, now time.Time) (_ Refusal, wait time.Duration) {
 	if KeepsReserve(w) && !l.room.slots.Admits(slots.User{Activity: n.activity}, capacity) || !l.fits(n) {
 		return Crowded, 0
 	}
-	limit := w.Go.ActivityLimits[n.activity].PerWorker
-	if limit.AtOnce > 0 && l.room.functions[n.activity] >= limit.AtOnce {
-		return Limited, 0
-	}
-	if spent := l.room.spent[n.activity]; limit.Count > 0 && spent.After(now) {
-		if wait := spent.Sub(now) - (limit.Per - limit.Per/time.Duration(limit.Count)); wait > 0 {
-			return Limited, wait
+	if a := l.room.limits[n.activity]; a != nil {
+		if refusal, wait := l.limitRefuses(a, now); refusal != 0 {
+			return refusal, wait
 		}
 	}
 	if !l.conn.HasRoom(n.bytes) {
@@ -248,8 +232,15 @@ func (l *link) fits(n need) bool {
 
 func (r *linkRoom) begin(activity string, capacity int) slots.Slot {
 	r.attempts++
-	r.functions[activity]++
+	r.countFunction(activity, 1)
 	return r.slots.Take(slots.User{Activity: activity}, capacity)
+}
+
+// countFunction counts a function that begins (1) or has returned (-1).
+func (r *linkRoom) countFunction(activity string, n int) {
+	if a := r.limits[activity]; a != nil {
+		a.Running += n
+	}
 }
 
 // hold notes that the bytes of an attempt have changed.
@@ -326,7 +317,7 @@ func (g *Gateway) tellRoomAt(l *link) {
 
 // countOverdue counts a function that runs on, if its activity has limits. Call with mu held.
 func (g *Gateway) countOverdue(le *Lease, n int) {
-	if _, limited := le.link.worker.Go.ActivityLimits[le.activity]; limited || n < 0 {
+	if le.link.room.limits[le.activity] != nil {
 		slots.Add(g.rooms.overdue, le.activity, n)
 	}
 }

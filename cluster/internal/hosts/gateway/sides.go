@@ -39,6 +39,10 @@ type sideState struct {
 	listedAt uint64
 	// lent are the slots that a main connection has given up, by side connection.
 	lent map[string]int
+	// owed are the slots that it lends next, as soon as they are free with their shares of the limits.
+	owed int
+	// offered is when the last offer came.
+	offered time.Time
 }
 
 // takeSide takes the first note of a side connection.
@@ -148,11 +152,11 @@ func (l *link) isDetourFrom(node peer.NodeID) bool {
 	return l.worker.Node != string(node) && (l.isSide || slices.ContainsFunc(l.worker.Go.Sides, at))
 }
 
-// lend gives each side connection without slots an equal part, as soon as the main one has so many free. A worker whose
-// activities have limits keeps them all, because only one node can count for those. Call with mu held.
+// lend gives each side connection without slots an equal part, as soon as the main one has so many free, and their
+// shares of the limits, too. Call with mu held.
 func (g *Gateway) lend(l *link) {
 	w := &l.worker
-	if l.isSide || len(w.Go.ActivityLimits) > 0 || w.Go.Stopping || len(w.Names[history.ActivityWork]) == 0 {
+	if l.owed = 0; l.isSide || w.Go.Stopping || len(w.Names[history.ActivityWork]) == 0 {
 		return
 	}
 	for _, s := range w.Go.Sides {
@@ -160,7 +164,11 @@ func (g *Gateway) lend(l *link) {
 			continue
 		}
 		part := w.Limits[history.ActivityWork] / max(g.cfg.Nodes(), len(w.Go.Sides)+1) / slotsUnit * slotsUnit
-		if part == 0 || l.slots()-part < max(part, l.room.attempts) {
+		if part == 0 || l.slots() < 2*part || len(l.room.limits) > 0 && (g.cfg.FormatLevel() < DividedLimitsLevel || !l.keepsEnoughSlots(part)) {
+			return
+		}
+		if l.slots()-part < l.room.attempts || !l.giveUpShares(part, time.Now()) {
+			l.owed = part
 			return
 		}
 		lent := map[string]int{s.ID: part}
@@ -235,14 +243,32 @@ func (g *Gateway) Sides() (all []history.Worker) {
 	return all
 }
 
-// ByNode returns a worker once for each node at which it takes attempts, with its slots there.
-func ByNode(w history.Worker) []history.Worker {
-	all := []history.Worker{w}
+// Connection is a worker as it looks at one node: with that node, and with its slots there.
+type Connection struct {
+	history.Worker
+	isSide   bool
+	allSlots int
+}
+
+// Runs reports whether attempts of one of the worker's activities may go through the connection.
+func (c *Connection) Runs(activity string) bool {
+	limits, limited := c.Go.ActivityLimits[activity]
+	if !c.isSide || !limited {
+		return true
+	}
+	_, runs := newActivityLimit(limits).sideShare(c.Limits[history.ActivityWork], c.allSlots)
+	return runs
+}
+
+// ByNode returns the connections through which a worker takes attempts.
+func ByNode(w history.Worker) []Connection {
+	all := []Connection{{Worker: w}}
 	for _, s := range w.Go.Sides {
 		if s.Slots > 0 {
+			side := Connection{w, true, w.Limits[history.ActivityWork]}
+			side.Node, side.Limits[history.ActivityWork] = s.Node, s.Slots
 			all[0].Limits[history.ActivityWork] -= s.Slots
-			w.Node, w.Limits[history.ActivityWork] = s.Node, s.Slots
-			all = append(all, w)
+			all = append(all, side)
 		}
 	}
 	return all
