@@ -5,5 +5,5 @@
 // The limit holds as long as the shares add up to no more than it. So a counter lends only what it does not use.
 //
 // The package has no clock, no lock and no queue. Limiters do not use it, because their counts must outlast a
-// failover; see docs/internals/decisions/0110-limits-share-one-counter.md.
+// failover; see docs/internals/decisions/0111-limits-share-one-counter.md.
 package quota
