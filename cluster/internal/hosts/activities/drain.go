@@ -29,12 +29,7 @@ func (w *Runner) refusesAll() bool { return w.stopping || w.drained || w.cfg.Sta
 
 // CaughtUp offers the attempts again that the runner has refused after a stall.
 func (w *Runner) CaughtUp() {
-	w.mu.Lock()
-	told := takeNodes(&w.refused)
-	w.mu.Unlock()
-	for who := range told {
-		w.tellRoom(who, "")
-	}
+	w.refused.tell(w, "")
 	w.WorkersHaveRoom()
 	w.dispatcher.roomAt(w.cfg.Self, workersScope)
 }

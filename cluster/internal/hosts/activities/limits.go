@@ -40,7 +40,7 @@ type allowance struct {
 	loans
 	// refused are the nodes that wait for room. waking is true while a timer runs that will
 	// tell them.
-	refused map[peer.NodeID]bool
+	refused refusedNodes
 	waking  bool
 }
 
@@ -66,7 +66,7 @@ func (w *Runner) allowance(scope string) *allowance {
 	g := w.allowances[scope]
 	hub, ofHub := hubOf(scope)
 	if g == nil {
-		g = &allowance{scope: scope, refused: make(map[peer.NodeID]bool)}
+		g = &allowance{scope: scope}
 		if !ofHub {
 			g.limits, g.ofGoWorkers = w.cfg.Code.Limits(scope), scope != workersScope && !w.cfg.Code.Binds(scope)
 		}
@@ -134,7 +134,7 @@ func (w *Runner) hasRoom(g *allowance, task *contract.ActivityTask, from peer.No
 			chans.Signal(w.moreShares)
 		}
 		if !w.dispatcher.sees(from) {
-			g.refused[from] = true
+			g.refused.add(from)
 			return false
 		}
 		usable = g.usable(now)
@@ -147,7 +147,7 @@ func (w *Runner) hasRoom(g *allowance, task *contract.ActivityTask, from peer.No
 	if !inCluster && (onNode || nodeWait > 0) { // a full node has no use for a larger share
 		w.noteShortage(g, task, now)
 	}
-	g.refused[from] = true
+	g.refused.add(from)
 	if wait := max(nodeWait, clusterWait); wait > 0 && !g.waking {
 		g.waking = true
 		w.cfg.Tasks.Go(func() { w.wake(g, wait) })
@@ -205,22 +205,31 @@ func (w *Runner) wake(g *allowance, after time.Duration) {
 	w.tellLimited(g)
 }
 
-// takeNodes empties a set, and returns its nodes in a map that may be read without the set's lock.
-func takeNodes(set *map[peer.NodeID]bool) (nodes map[peer.NodeID]bool) {
-	if len(*set) > 0 {
-		nodes, *set = *set, make(map[peer.NodeID]bool)
+// refusedNodes are the nodes that wait for the same room: that of the node, of its workers, or of a limit. The runner's mu
+// guards the set.
+type refusedNodes map[peer.NodeID]bool
+
+func (r *refusedNodes) add(node peer.NodeID) {
+	if *r == nil {
+		*r = make(refusedNodes)
 	}
-	return nodes
+	(*r)[node] = true
+}
+
+// tell empties the set, and tells its nodes that there may be room in a scope. Call without mu.
+func (r *refusedNodes) tell(w *Runner, scope string) {
+	w.mu.Lock()
+	nodes := *r
+	*r = nil
+	w.mu.Unlock()
+	for node := range nodes {
+		w.tellRoom(node, scope)
+	}
 }
 
 // tellLimited tells the nodes that were refused because of limits that there may be room.
 func (w *Runner) tellLimited(limits ...*allowance) {
 	for _, g := range limits {
-		w.mu.Lock()
-		told := takeNodes(&g.refused)
-		w.mu.Unlock()
-		for who := range told {
-			w.tellRoom(who, g.scope)
-		}
+		g.refused.tell(w, g.scope)
 	}
 }

@@ -36,7 +36,7 @@ type Runner struct {
 	sendingBytes int // of the large results that are on their way to other nodes
 	lent         lentAttempts
 	partitions   map[uint32]*workPartition
-	refused      map[peer.NodeID]bool            // nodes that were refused, to be told when there is room
+	refused      refusedNodes                    // nodes that were refused, to be told when there is room
 	stale        uint64                          // attempts refused because their epoch was over
 	stopping     bool                            // takes no new work
 	drained      bool                            // likewise, until that is undone
@@ -104,10 +104,10 @@ func newRunner(cfg Config) *Runner {
 	ctx := streambuf.NewContext(reprise.ContextWithStopping(cfg.Ctx, stopBegan), buffers)
 	return &Runner{
 		cfg: cfg, stopBegan: stopBegan, ctx: ctx, buffers: buffers, attempts: make(map[contract.AttemptID]*attempt),
-		partitions: make(map[uint32]*workPartition), refused: make(map[peer.NodeID]bool),
-		beating: make(map[contract.AttemptID]*attempt), beats: make(chan struct{}, 1),
+		partitions: make(map[uint32]*workPartition),
+		beating:    make(map[contract.AttemptID]*attempt), beats: make(chan struct{}, 1),
 		allowances: make(map[string]*allowance), moreShares: make(chan struct{}, 1),
-		lent:   lentAttempts{refused: make(map[peer.NodeID]bool), byUser: make(map[slots.User]int), claimedBytes: make(map[history.TaskHub]int)},
+		lent:   lentAttempts{byUser: make(map[slots.User]int), claimedBytes: make(map[history.TaskHub]int)},
 		memory: newAttemptMemory(cfg.Memory.Attempts), crowdedOut: make(map[crowdedOut]int), lines: make(nodeLines),
 		runningOn: make(map[*attempt]bool),
 	}
@@ -152,7 +152,7 @@ func (w *Runner) takeOne(from peer.NodeID, task contract.ActivityTask) verdict {
 		return verdictUnbound
 	case w.refusesAll() || w.running >= w.cfg.Capacity+w.cfg.spare(task.Name) ||
 		len(w.attempts)-w.lent.running-w.lent.ended >= heldFactor*w.cfg.Capacity+w.cfg.spare(task.Name):
-		w.refused[from] = true
+		w.refused.add(from)
 		return verdictFull
 	}
 	if refusal := w.crowds(from, &task); refusal != 0 {
@@ -278,11 +278,11 @@ func (w *Runner) ended(a *attempt, result contract.ActivityResult, returned <-ch
 	}
 	p := w.partitions[a.task.Attempt.Partition]
 	p.add(a)
-	told, crowded := takeNodes(&w.refused), len(w.crowdedOut) > 0
+	full, crowded := len(w.refused) > 0, len(w.crowdedOut) > 0
 	w.mu.Unlock()
 	w.deliver(a.task.Attempt.Partition)
-	for who := range told {
-		w.tellRoom(who, "")
+	if full {
+		w.refused.tell(w, "")
 	}
 	w.tellLimited(a.limits[:]...)
 	if crowded {

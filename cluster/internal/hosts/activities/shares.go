@@ -52,7 +52,7 @@ type sharersView struct {
 func (w *Runner) view(g *allowance) sharersView {
 	view := w.dispatcher.sharers(g.scope)
 	if _, inHub := activityIn(g.scope); inHub {
-		view.hash = xxhash.Sum64String(fmt.Sprint(view.hash, g.limits))
+		view.hash = xxhash.Sum64String(fmt.Sprint(view.hash, g.limits)) // all releases must print the same
 	}
 	if _, ofHub := hubOf(g.scope); !ofHub {
 		return view

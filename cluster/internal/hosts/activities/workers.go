@@ -138,7 +138,7 @@ type lentAttempts struct {
 	endedClaims    int                     // among ended
 	claimedBytes   map[history.TaskHub]int // see [claimBytes]
 	byUser         map[slots.User]int      // those that run
-	refused        map[peer.NodeID]bool    // nodes that wait for room
+	refused        refusedNodes            // nodes that wait for room
 }
 
 // full reports whether too many results wait to be recorded.
@@ -168,7 +168,7 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task contract.Activity
 		for _, g := range limits {
 			g.count(&task, -1)
 		}
-		w.lent.refused[from] = true
+		w.lent.refused.add(from)
 		return verdictNoWorker
 	}
 	w.lent.running++
@@ -179,14 +179,7 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task contract.Activity
 }
 
 // WorkersHaveRoom tells the nodes whose attempts have found no worker here to try again.
-func (w *Runner) WorkersHaveRoom() {
-	w.mu.Lock()
-	told := takeNodes(&w.lent.refused)
-	w.mu.Unlock()
-	for who := range told {
-		w.tellRoom(who, workersScope)
-	}
-}
+func (w *Runner) WorkersHaveRoom() { w.lent.refused.tell(w, workersScope) }
 
 // lentAmong returns those of the attempts that workers run.
 func (w *Runner) lentAmong(ids []contract.AttemptID) (lent []contract.AttemptID) {
