@@ -226,10 +226,10 @@ func (t *table) prune() (dropped bool) {
 
 // put replaces a record. If there are too many, it drops those that matter least. Call with mu held.
 func (t *table) put(s subject, r record) {
-	t.drop(s)
+	t.recount(s, r.Level)
 	t.version++
 	t.rows[s] = row{r, t.version}
-	if t.count(s, 1); len(t.rows) <= maxRecords {
+	if len(t.rows) <= maxRecords {
 		return
 	}
 	worstFirst := slices.SortedFunc(maps.Keys(t.rows), func(x, y subject) int {
@@ -242,18 +242,18 @@ func (t *table) put(s subject, r record) {
 }
 
 func (t *table) drop(s subject) {
-	t.count(s, -1)
+	t.recount(s, 0)
 	delete(t.rows, s)
 }
 
-func (t *table) count(s subject, delta int32) {
-	switch {
-	case t.rows[s].Level == 0:
-	case s.Kind == activityKind:
-		t.activities.Add(delta)
-	default:
-		t.turns.Add(delta)
+// recount notes that a record is about to get a level. That is one step, because runs read the counts without mu, and
+// take 0 to mean that nothing is suspected.
+func (t *table) recount(s subject, level int) {
+	count := &t.turns
+	if s.Kind == activityKind {
+		count = &t.activities
 	}
+	count.Add(int32(min(level, 1) - min(t.rows[s].Level, 1)))
 }
 
 // change is [table.change], and passes the change on.

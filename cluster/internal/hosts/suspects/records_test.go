@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,6 +49,32 @@ func TestNodesAgreeInAnyOrder(t *testing.T) {
 		}
 		if merged.get(pay).Level != 3 || merged.get(order).Level != 0 || merged.activities.Load() != 1 || merged.turns.Load() != 0 {
 			t.Errorf("%+v", merged.all())
+		}
+	}
+}
+
+// A run that saw the count 0 would begin without a trial.
+func TestASuspectCountsWhileItsRecordChanges(t *testing.T) {
+	records := table{rows: make(map[subject]row)}
+	suspect := func() {
+		records.change(subject{Name: "pay"}, func(r *record, _ time.Time) bool {
+			r.Level = suspicion.Suspect
+			return true
+		})
+	}
+	suspect()
+	var changing sync.WaitGroup
+	var done atomic.Bool
+	changing.Go(func() {
+		for range 100_000 {
+			suspect()
+		}
+		done.Store(true)
+	})
+	defer changing.Wait()
+	for !done.Load() {
+		if n := records.activities.Load(); n != 1 {
+			t.Fatalf("counted %d suspected activities", n)
 		}
 	}
 }
