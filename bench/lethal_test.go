@@ -166,7 +166,7 @@ func TestCodeThatEndsRealProcessesIsHeld(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if err := api.FailHeldOperation(ctx, entity.ID(), fmt.Errorf("skipped")); err != nil {
+	if err := client.ResolveFailed(ctx, api, entity.ID(), history.NoID, fmt.Errorf("skipped")); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := client.CallEntity(ctx, api, entity, lethalOperation, "harmless"); err != nil || n != 1 {

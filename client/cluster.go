@@ -13,8 +13,6 @@ type (
 	Partition  = api.Partition
 	SlotRange  = api.SlotRange
 	Replica    = api.Replica
-	CatchUp    = api.CatchUp
-	Loss       = api.Loss
 	StopCost   = api.StopCost
 	Creation   = api.Creation
 	Compacted  = api.Compacted

@@ -38,6 +38,9 @@ func Resolve[T any](ctx context.Context, c *Client, id history.InstanceID, task 
 
 // ResolveFailed is like [Resolve], but the activity fails. The failure is final: there is no other
 // attempt. If an attempt may still have its effect, the failure is also [reprise.ErrOutcomeUnknown].
+//
+// With the ID of an entity and the task [history.NoID], its next operation fails without running, if that is held or no
+// code runs it. The state stays as it is.
 func ResolveFailed(ctx context.Context, c *Client, id history.InstanceID, task int32, failure error) error {
 	if failure == nil {
 		return fmt.Errorf("resolve activity %d of %q: %w: the error is nil", task, id, ErrInvalid)

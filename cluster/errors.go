@@ -40,12 +40,8 @@ var (
 	ErrRemoved = control.ErrRemoved
 	// ErrRemovalRefused: of [Admin.RemoveNode]: the cluster needs the node, or it is alive.
 	ErrRemovalRefused = manage.ErrRemovalRefused
-	// ErrRevocationRefused: of [Admin.RevokeNode] and [Admin.RevokeCertificate]; the text says why.
-	ErrRevocationRefused = control.ErrRevocationRefused
 	// ErrCutGone: of [Backups.ReadBackup]: the state is no longer held.
 	ErrCutGone = rpc.ErrCutGone
-	// ErrUpgradeRefused: of [Admin.UpgradeCluster]: not all nodes support the next format level.
-	ErrUpgradeRefused = manage.ErrUpgradeRefused
 	// ErrRecoveryRefused: of [Recover]: a group needs no recovery, or not this one.
 	ErrRecoveryRefused = errors.New("recovery refused")
 )
@@ -63,10 +59,6 @@ var ErrNoNode = manage.ErrNoNode
 
 // ErrNeedsUpgrade: the cluster has not finished an upgrade that the request needs. Nothing was done.
 var ErrNeedsUpgrade = local.ErrNeedsUpgrade
-
-// Requests about one instance or entity go to the leader of its partition, wherever that is.
-// Their errors are those of the [leader.Leader]'s method, [ErrUnavailable], and the context's.
-// They are repeated until ctx is done. One that changes something has or gets an identity, and takes effect once.
 
 // LimitSearch limits how long requests with the context look for the leader of a partition that
 // has none. Then they fail with [ErrNoLeader]. Otherwise they look until the context is done.

@@ -3,11 +3,12 @@ package console
 import (
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 )
 
 func TestCellOfReplicaThatCatchesUp(t *testing.T) {
-	for c, want := range map[client.CatchUp]replica{
+	for c, want := range map[api.CatchUp]replica{
 		{Stage: "snapshot", DoneBytes: 1e9, LeftBytes: 3e9}: {"Catching up: snapshot, 25% of 4.0 GB", "warning"},
 		{Stage: "log", Code: "too-slow", Reason: "why"}:     {"Cannot catch up: why", "failed"},
 	} {

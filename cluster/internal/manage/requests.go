@@ -23,6 +23,10 @@ import (
 )
 
 // Runs starts, reads, lists and steers orchestrations and entities.
+//
+// A request about one of them goes to the leader of its partition, and is repeated until ctx is done. One that changes
+// something has or gets an identity, and takes effect once. Errors are those of the leader's method, [rpc.ErrUnavailable],
+// and the context's.
 type Runs struct {
 	taskHub        history.TaskHub
 	layouts        *local.Layouts

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
@@ -85,7 +86,7 @@ func TestUpgradeCluster(t *testing.T) {
 		w.upgrade("b", newer)
 		refused := func(why string) {
 			t.Helper()
-			if _, err := w.nodes["a"].UpgradeCluster(t.Context()); !errors.Is(err, cluster.ErrUpgradeRefused) || !strings.Contains(err.Error(), why) {
+			if _, err := w.nodes["a"].UpgradeCluster(t.Context()); !errors.Is(err, manage.ErrUpgradeRefused) || !strings.Contains(err.Error(), why) {
 				t.Errorf("error %v, want one that says: %s", err, why)
 			}
 		}

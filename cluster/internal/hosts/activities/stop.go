@@ -64,14 +64,6 @@ func (w *Runner) AwaitResults(ctx context.Context) {
 	w.await(ctx, func() bool { return w.dependOnNode(func(a *attempt) bool { return a.result != nil }) == 0 })
 }
 
-// Drain takes no new work and returns when all results are recorded, or ctx is done. After
-// that the runner sends nothing.
-func (w *Runner) Drain(ctx context.Context) {
-	w.BeginStop()
-	w.await(ctx, func() bool { return w.dependOnNode(nil) == 0 })
-	w.GiveUp()
-}
-
 // GiveUp makes the runner take and send nothing any more. It returns how many attempts have no recorded result.
 func (w *Runner) GiveUp() (lost int) {
 	w.mu.Lock()

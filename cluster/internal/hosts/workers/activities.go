@@ -1,7 +1,6 @@
 package workers
 
 import (
-	"context"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -214,17 +213,6 @@ func (p *Pool) RefuseActivities() (running int) {
 	p.draining = true
 	p.mu.Unlock()
 	return p.countActivities()
-}
-
-// AwaitActivities returns when the workers of this node have no activities, or when ctx is done.
-func (p *Pool) AwaitActivities(ctx context.Context) {
-	for tick := time.Tick(10 * time.Millisecond); p.countActivities() > 0; {
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // countActivities counts the attempts for whose answer somebody waits.

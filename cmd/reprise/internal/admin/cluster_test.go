@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
@@ -70,8 +71,8 @@ func TestClusterShowsCatchUps(t *testing.T) {
 	var out bytes.Buffer
 	printCatchUps(&cli.Program{Stdout: &out}, client.Cluster{Partitions: []client.Partition{{ID: 1, Replicas: []client.Replica{
 		{Node: "n1"},
-		{Node: "n2", CatchUp: client.CatchUp{Stage: "snapshot", DoneBytes: 1e9, LeftBytes: 3e9, TimeLeft: 90 * time.Second}},
-		{Node: "n3", CatchUp: client.CatchUp{Stage: "log", LeftBytes: 2e6, Code: "too-slow", Reason: "why"}},
+		{Node: "n2", CatchUp: api.CatchUp{Stage: "snapshot", DoneBytes: 1e9, LeftBytes: 3e9, TimeLeft: 90 * time.Second}},
+		{Node: "n3", CatchUp: api.CatchUp{Stage: "log", LeftBytes: 2e6, Code: "too-slow", Reason: "why"}},
 	}}}})
 	const want = `
 CATCHING UP:
