@@ -29,9 +29,6 @@ type Conversion struct {
 // quotes. Failures keep their texts, unless those are encrypted.
 var Omission = Conversion{Payload: func(history.Payload) history.Payload { return nil }, Omits: true}
 
-// NoPayloads is the key of the metadata with which a caller sets [Call].NoPayloads.
-const NoPayloads = "reprise-no-payloads"
-
 // Apply returns a copy of a message with the changes.
 func (c Conversion) Apply(message any) any { return c.apply(reflect.ValueOf(message)).Interface() }
 

@@ -298,25 +298,25 @@ func (c *Client) searchTime() time.Duration {
 // stamped returns a context with the metadata of a call. For a call that changes something,
 // that is also a request ID and the time when the call was first sent.
 func (c *Client) stamped(ctx context.Context, what call, id string, sent time.Time) context.Context {
-	md := append(make([]string, 0, 10), "taskhub", wiretext.FromHub(c.config.hub), "reprise-leader-timeout", c.searchTime().String())
+	md := append(make([]string, 0, 10), "taskhub", wiretext.FromHub(c.config.hub), api.LeaderTimeoutKey, c.searchTime().String())
 	if isDispensable(ctx) {
-		md = append(md, "reprise-dispensable", "true")
+		md = append(md, api.DispensableKey, "true")
 	}
 	if c.noPayloads {
-		md = append(md, api.NoPayloads, "true")
+		md = append(md, api.NoPayloadsKey, "true")
 	}
 	if c.borrowed || reprise.AttemptWithoutKey(ctx).TaskHub != "" {
-		md = append(md, "reprise-by-activity", "true")
+		md = append(md, api.ByActivityKey, "true")
 	}
 	if c.plainOnPurpose(ctx) {
 		md = append(md, wire.PlainOnPurpose, "true")
 	}
 	if c.run != "" {
-		md = append(md, "reprise-execution", string(c.run))
+		md = append(md, api.RunKey, string(c.run))
 	}
 	if what.identity {
-		md = append(md, "reprise-request-id", id)
-		md = append(md, "reprise-request-time", strconv.FormatInt(sent.UnixNano(), 10))
+		md = append(md, api.RequestIDKey, id)
+		md = append(md, api.RequestTimeKey, strconv.FormatInt(sent.UnixNano(), 10))
 	}
 	if c.decrypts != nil {
 		ctx = context.WithValue(ctx, decryptsKey{}, c.decrypts)
@@ -349,7 +349,7 @@ func (c *Client) attempt(ctx context.Context, l *link, what call, try attempt) e
 		return ending{reached: true}
 	}
 	e := ending{
-		reached: node.Addr != nil, unexplained: len(trailer.Get("reprise-error")) == 0,
+		reached: node.Addr != nil, unexplained: len(trailer.Get(api.ErrorKey)) == 0,
 		lasted: c.config.now().Sub(began), answer: classify(ctx, err, trailer),
 	}
 	if one.Err() != nil && ctx.Err() == nil {

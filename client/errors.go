@@ -172,7 +172,7 @@ func classify(ctx context.Context, err error, trailer metadata.MD) answer {
 		return answer{err: missing, undone: true, noIssuer: missing.isOutage()}
 	}
 	s := status.Convert(err)
-	if word := trailer.Get("reprise-error"); len(word) > 0 && api.Code(word[0]).Known() {
+	if word := trailer.Get(api.ErrorKey); len(word) > 0 && api.Code(word[0]).Known() {
 		return answerOf(api.Code(word[0]), s.Message(), trailer)
 	}
 	if a, ok := fromProxy(s); ok {
@@ -190,7 +190,7 @@ func answerOf(code api.Code, message string, trailer metadata.MD) answer {
 	if sentinels[code] == nil && code.NothingDone() {
 		e.Err = ErrRefused
 	}
-	for _, text := range trailer.Get("reprise-retry-after") {
+	for _, text := range trailer.Get(api.RetryAfterKey) {
 		e.RetryAfter, _ = time.ParseDuration(text) // a malformed time says nothing
 	}
 	a := answer{
@@ -204,7 +204,7 @@ func answerOf(code api.Code, message string, trailer metadata.MD) answer {
 	case api.CodeOverloaded:
 		a.refusal = newRefusal(e, trailer)
 	case api.CodeRequestExpired:
-		for _, text := range trailer.Get("reprise-partition-time") {
+		for _, text := range trailer.Get(api.PartitionTimeKey) {
 			if nanos, err := strconv.ParseInt(text, 10, 64); err == nil {
 				a.undone, a.clock = true, time.Unix(0, nanos)
 			}

@@ -50,7 +50,7 @@ type refusal struct {
 func newRefusal(e *api.Error, trailer metadata.MD) *refusal {
 	r := &refusal{retryAfter: cmp.Or(e.RetryAfter, defaultRetryAfter)}
 	// The beginning of the message is about one call, and the throttle gives the reason to others.
-	if why := trailer.Get("reprise-overload-bin"); len(why) > 0 {
+	if why := trailer.Get(api.OverloadKey); len(why) > 0 {
 		r.reason = why[0]
 	} else {
 		r.reason = reason.ReadOverload(e.Message)

@@ -173,8 +173,8 @@ func (c *Client) Deliver(ctx context.Context, p Prepared, r Receipt) error {
 		return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, err)
 	}
 	return c.do(notePurpose(ctx, req), what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
-		ctx = metadata.AppendToOutgoingContext(ctx, "reprise-request-id", r.ID, "reprise-request-time", strconv.FormatInt(r.Sent.UnixNano(), 10),
-			"reprise-cluster", r.Cluster)
+		ctx = metadata.AppendToOutgoingContext(ctx, api.RequestIDKey, r.ID, api.RequestTimeKey, strconv.FormatInt(r.Sent.UnixNano(), 10),
+			api.ClusterKey, r.Cluster)
 		return conn.Invoke(ctx, method, req, reply, opts...)
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/outage"
@@ -286,7 +287,7 @@ func (s *workStream) Recv() (*reprisev1.WorkFrames, error) {
 // EndedByNode implements [workerconn.Explained].
 func (s *workStream) EndedByNode() bool {
 	trailer := s.trailer.Load()
-	return trailer != nil && len(trailer.Get("reprise-error")) > 0
+	return trailer != nil && len(trailer.Get(api.ErrorKey)) > 0
 }
 
 // forWorker returns the links to try for a worker: those that work in random order, so that workers spread over the

@@ -118,7 +118,7 @@ func (h *Handler) operate(ctx context.Context, c *call, request any) (result any
 
 	do := func(ctx context.Context) (any, error) { return h.doOperation(ctx, c.op, call, request) }
 	reads := c.op.Effect == api.Reads
-	if reads && c.request.Header.Get(intake.DispensableKey) != "" {
+	if reads && c.request.Header.Get(api.DispensableKey) != "" {
 		result, err = h.shedder.Do(ctx, c.op.Waits, h.node.Admin().Strained(), do)
 	} else {
 		result, err = do(ctx)
@@ -144,11 +144,11 @@ func (c *call) operationCall(request any) (call api.Call, _ any, err error) {
 	} else {
 		c.query.only("payloads", "code") // nobody must think that it changes only one task hub
 	}
-	call.Run, call.Trace, call.NoPayloads = api.Run(c.request.Header.Get(intake.RunKey)), c.trace(), !c.query.flag("payloads", true)
+	call.Run, call.Trace, call.NoPayloads = api.Run(c.request.Header.Get(api.RunKey)), c.trace(), !c.query.flag("payloads", true)
 	if err = cmp.Or(c.query.err, err); err != nil || c.op.Effect == api.Reads {
 		return call, request, err
 	}
-	if call.Identity, err = intake.Identity(c.request.Header.Get(intake.RequestIDKey), c.request.Header.Get(intake.RequestTimeKey)); err != nil {
+	if call.Identity, err = intake.Identity(c.request.Header.Get(api.RequestIDKey), c.request.Header.Get(api.RequestTimeKey)); err != nil {
 		return call, request, err
 	}
 	switch key := c.idempotencyKey(); {
@@ -213,7 +213,7 @@ func operationFailure(err error) answer {
 	a, e := failure(err), api.ErrorOf(err)
 	a.body = api.Error{Code: e.Code, Message: wiretext.Brief(e.Message), RetryAfter: e.RetryAfter}
 	if expired, ok := errors.AsType[*api.ExpiredError](err); ok {
-		a.headers = map[string]string{intake.PartitionTimeKey: strconv.FormatInt(expired.Clock.UnixNano(), 10)} // the same request never passes
+		a.headers = map[string]string{api.PartitionTimeKey: strconv.FormatInt(expired.Clock.UnixNano(), 10)} // the same request never passes
 	}
 	return a
 }

@@ -40,9 +40,9 @@ func identity(ctx context.Context) (api.RequestIdentity, error) {
 	if who, ok := ctx.Value(identityKey{}).(api.RequestIdentity); ok {
 		return who, nil
 	}
-	who, err := intake.Identity(first(ctx, intake.RequestIDKey), first(ctx, intake.RequestTimeKey))
+	who, err := intake.Identity(first(ctx, api.RequestIDKey), first(ctx, api.RequestTimeKey))
 	if who.ID != "" {
-		who.Receipt, who.ByActivity = ctx.Value(receiptKey{}) != nil, first(ctx, "reprise-by-activity") != ""
+		who.Receipt, who.ByActivity = ctx.Value(receiptKey{}) != nil, first(ctx, api.ByActivityKey) != ""
 	}
 	return who, err
 }
@@ -68,7 +68,7 @@ func changedInstance(ctx context.Context, id string) (ref api.InstanceRef, who a
 // withSearchLimit returns a context for the calls of a node, with the limit of a client that
 // does not want to wait until a partition has a leader again.
 func withSearchLimit(ctx context.Context) context.Context {
-	text := first(ctx, "reprise-leader-timeout")
+	text := first(ctx, api.LeaderTimeoutKey)
 	if text == "" {
 		return ctx
 	}
@@ -79,11 +79,11 @@ func withSearchLimit(ctx context.Context) context.Context {
 }
 
 // isOwnClient reports whether a call comes from package client, which always sends this limit.
-func isOwnClient(ctx context.Context) bool { return first(ctx, "reprise-leader-timeout") != "" }
+func isOwnClient(ctx context.Context) bool { return first(ctx, api.LeaderTimeoutKey) != "" }
 
 // run returns which run of the instance a call is for; empty: any. Clients send it to reach only
 // the instance that they have started.
-func run(ctx context.Context) api.Run { return api.Run(first(ctx, intake.RunKey)) }
+func run(ctx context.Context) api.Run { return api.Run(first(ctx, api.RunKey)) }
 
 // traceOf returns the trace of a call: that of its request, or else that of its metadata.
 func traceOf(ctx context.Context, m *durabletask.TraceContext) history.Trace {

@@ -86,7 +86,7 @@ func (m *metrics) method(name string) *methodMetrics {
 
 // refuse counts a refused request by the reason in its trailer.
 func (m *metrics) refuse(trailer metadata.MD) {
-	for _, reason := range trailer.Get("reprise-error") {
+	for _, reason := range trailer.Get(api.ErrorKey) {
 		m.refused.WithLabelValues(reason).Inc()
 	}
 }

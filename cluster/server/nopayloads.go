@@ -12,7 +12,7 @@ import (
 )
 
 // omitsPayloads reports whether the caller wants answers without payloads.
-func omitsPayloads(ctx context.Context) bool { return first(ctx, api.NoPayloads) != "" }
+func omitsPayloads(ctx context.Context) bool { return first(ctx, api.NoPayloadsKey) != "" }
 
 // withoutPayloads returns a copy of an answer in protobuf. That of an operation has lost its payloads already.
 func withoutPayloads(answer any) any {

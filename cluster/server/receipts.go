@@ -27,7 +27,7 @@ var errOtherCluster = api.Errorf(api.CodeOtherCluster, "another cluster answers"
 
 // checkCluster refuses a call whose metadata names another cluster.
 func checkCluster(ctx context.Context, b Backend) error {
-	want := first(ctx, "reprise-cluster")
+	want := first(ctx, api.ClusterKey)
 	if want == "" {
 		return nil
 	}
@@ -43,7 +43,7 @@ func checkCluster(ctx context.Context, b Backend) error {
 
 // withReceipt makes a call of the plain service with a receipt.
 func withReceipt[Q, A any](ctx context.Context, b Backend, call func(context.Context, Q) (*A, error), m Q) (*A, error) {
-	if first(ctx, "reprise-request-id") == "" {
+	if first(ctx, api.RequestIDKey) == "" {
 		return nil, errNoRequestID
 	}
 	if err := checkCluster(ctx, b); err != nil {

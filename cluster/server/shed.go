@@ -26,5 +26,5 @@ func (s *shedder) do(ctx context.Context, method string, handle func(context.Con
 // the news tells when it has ended.
 func dispensable(ctx context.Context, method string) bool {
 	return permissions[method].Role == api.RoleRead && method != reprisev1.NewsService_WatchChanges_FullMethodName &&
-		first(ctx, intake.DispensableKey) != ""
+		first(ctx, api.DispensableKey) != ""
 }

@@ -30,15 +30,15 @@ func trailerOf(e *api.Error) metadata.MD {
 	if slices.Contains(statusOnly, e.Code) {
 		return nil
 	}
-	md := metadata.Pairs("reprise-error", string(e.Code))
+	md := metadata.Pairs(api.ErrorKey, string(e.Code))
 	if e.RetryAfter > 0 {
-		md.Set("reprise-retry-after", e.RetryAfter.String())
+		md.Set(api.RetryAfterKey, e.RetryAfter.String())
 	}
 	if expired, ok := errors.AsType[*api.ExpiredError](e); ok {
-		md.Set("reprise-partition-time", strconv.FormatInt(expired.Clock.UnixNano(), 10))
+		md.Set(api.PartitionTimeKey, strconv.FormatInt(expired.Clock.UnixNano(), 10))
 	}
 	if overload, ok := errors.AsType[*api.OverloadError](e); ok {
-		md.Set("reprise-overload-bin", strings.ToValidUTF8(overload.Reason, "?")) // binary, because names need not be ASCII
+		md.Set(api.OverloadKey, strings.ToValidUTF8(overload.Reason, "?"))
 	}
 	return md
 }
@@ -65,7 +65,7 @@ func resultOf(trailer metadata.MD, err error) string {
 	if err == nil {
 		return "ok"
 	}
-	if code := trailer.Get("reprise-error"); len(code) > 0 {
+	if code := trailer.Get(api.ErrorKey); len(code) > 0 {
 		return code[0]
 	}
 	for _, code := range statusOnly {

@@ -10,29 +10,20 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// The keys of gRPC metadata that are also HTTP headers.
-const (
-	RequestIDKey     = "reprise-request-id"
-	RequestTimeKey   = "reprise-request-time" // in nanoseconds since 1970
-	RunKey           = "reprise-execution"
-	DispensableKey   = "reprise-dispensable"
-	PartitionTimeKey = "reprise-partition-time" // in the refusal of a request that is too old
-)
-
 // MaxRequestIDBytes limits request IDs, because leaders store them.
 const MaxRequestIDBytes = 128
 
-// Identity returns the identity for the values of [RequestIDKey] and [RequestTimeKey]; the zero value without an ID.
+// Identity returns the identity for the values of [api.RequestIDKey] and [api.RequestTimeKey]; the zero value without an ID.
 func Identity(id, sent string) (api.RequestIdentity, error) {
 	if id == "" {
 		return api.RequestIdentity{}, nil
 	}
 	if len(id) > MaxRequestIDBytes {
-		return api.RequestIdentity{}, fmt.Errorf("%w: %s has %d bytes; the limit is %d", api.ErrInvalid, RequestIDKey, len(id), MaxRequestIDBytes)
+		return api.RequestIdentity{}, fmt.Errorf("%w: %s has %d bytes; the limit is %d", api.ErrInvalid, api.RequestIDKey, len(id), MaxRequestIDBytes)
 	}
 	nanos, err := strconv.ParseInt(sent, 10, 64)
 	if err != nil {
-		return api.RequestIdentity{}, fmt.Errorf("%w: %s %q is not a number of nanoseconds since 1970", api.ErrInvalid, RequestTimeKey, sent)
+		return api.RequestIdentity{}, fmt.Errorf("%w: %s %q is not a number of nanoseconds since 1970", api.ErrInvalid, api.RequestTimeKey, sent)
 	}
 	return api.RequestIdentity{ID: id, Sent: time.Unix(0, nanos).UTC()}, nil
 }
