@@ -1,6 +1,8 @@
 package api
 
 import (
+	"crypto/rand"
+	"encoding/hex"
 	"fmt"
 	"time"
 
@@ -39,3 +41,13 @@ func (who RequestIdentity) OfMessage(kind history.Kind, name, id string) (Reques
 // Until then, a request that is too old still gets its answer. If it is refused as too old within
 // AnswerGrace after it was first sent, no copy of it was executed.
 const AnswerGrace = time.Minute
+
+// NewID returns 32 random hex digits, for the ID of a request, an instance or an execution.
+func NewID() string {
+	var b [16]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return hex.EncodeToString(b[:])
+}
+
+// NewIdentity returns the identity of a request that is first sent now.
+func NewIdentity() RequestIdentity { return RequestIdentity{ID: NewID(), Sent: time.Now()} }

@@ -138,7 +138,7 @@ func (c *Client) repeat(ctx context.Context, what call, try attempt) error {
 	}
 	r := &repetition{Client: c, call: what, since: c.config.now()}
 	if what.identity {
-		r.id = newID()
+		r.id = api.NewID()
 	}
 	r.stamped = c.stamped(ctx, what, r.id, c.firstSent(r.since))
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {

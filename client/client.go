@@ -1,8 +1,6 @@
 package client
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"time"
 
@@ -142,11 +140,4 @@ func (c *Client) Close() error {
 		return nil
 	}
 	return c.nodes.close()
-}
-
-// newID returns 32 random hex digits.
-func newID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return hex.EncodeToString(b[:])
 }

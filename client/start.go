@@ -109,7 +109,7 @@ func (c *Client) newStart(name string, input history.Payload, opts []StartOption
 		return nil, fmt.Errorf("start %q: %w: the ID is empty, so the start cannot use or replace an existing instance; give StartOnce or WithID an ID", name, ErrInvalid)
 	}
 	if s.id == "" {
-		s.id, s.randomID = history.InstanceID(newID()), true
+		s.id, s.randomID = history.InstanceID(api.NewID()), true
 	} else {
 		s.digest = c.inputDigest(datum{input, s.value})
 	}

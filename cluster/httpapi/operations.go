@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
@@ -182,7 +181,7 @@ func (h *Handler) doOperation(ctx context.Context, op *api.Operation, call api.C
 	if op.Effect == api.Reads || call.Identity.ID != "" {
 		return h.node.Operations().Do(ctx, op, call, request)
 	}
-	call.Identity = api.RequestIdentity{ID: newID(), Sent: time.Now()}
+	call.Identity = api.NewIdentity()
 	for redated := 0; ; redated++ {
 		result, err := h.node.Operations().Do(ctx, op, call, request)
 		expired, ok := errors.AsType[*api.ExpiredError](err) // only if no try was executed

@@ -34,7 +34,7 @@ func (h *Handler) purgeMatching(ctx context.Context, c *call) (answer, error) {
 		return answer{}, err
 	}
 	result, err := purgejob.Run(ctx, h.node.Repairs(), purgejob.Request{
-		Hub: c.ref.Hub, Filter: filter, Identity: api.RequestIdentity{ID: newID(), Sent: time.Now()}, Execution: history.ExecutionID(newID()),
+		Hub: c.ref.Hub, Filter: filter, Identity: api.NewIdentity(), Execution: history.ExecutionID(api.NewID()),
 		Wait: func(job api.InstanceRef, matched int64) error {
 			c.about.Job = fmt.Sprintf("%s: %s %d instances", job.ID, history.Purge, matched)
 			_, _, err := h.await(c, job, "", purgeWait)

@@ -49,9 +49,9 @@ func (h *Handler) startRequest(ctx context.Context, c *call, input history.Paylo
 		return req, err
 	}
 	random := c.ref.ID == ""
-	c.setID(cmp.Or(c.ref.ID, history.InstanceID(newID())))
+	c.setID(cmp.Or(c.ref.ID, history.InstanceID(api.NewID())))
 	return api.StartRequest{
-		Instance: c.ref, Execution: history.ExecutionID(newID()), Name: work.Name, Version: work.Version, Input: input,
+		Instance: c.ref, Execution: history.ExecutionID(api.NewID()), Name: work.Name, Version: work.Version, Input: input,
 		Trace: c.trace(), Queue: queue, Reuse: reuse, SameOrchestrator: once, RandomID: random,
 	}, nil
 }
@@ -59,7 +59,7 @@ func (h *Handler) startRequest(ctx context.Context, c *call, input history.Paylo
 func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 	timeout, v, as := c.query.timeout(), c.query.view(), c.ref.ID
 	if c.query.flag("restartWithNewInstanceId", true) {
-		as = history.InstanceID(newID())
+		as = history.InstanceID(api.NewID())
 	}
 	if !c.query.flag("allowRepeats", false) {
 		c.query.err = cmp.Or(c.query.err, invalid("a restart runs all steps again, also those that have had their effect; rewind a failed run instead, or add allowRepeats=true"))
@@ -67,7 +67,7 @@ func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
-	started, err := h.node.Repairs().Restart(ctx, cluster.RestartRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(newID())})
+	started, err := h.node.Repairs().Restart(ctx, cluster.RestartRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(api.NewID())})
 	if errors.Is(err, api.ErrNotFound) { // Durable Functions answers 400 here
 		err = invalid("there is no such instance to restart")
 	}

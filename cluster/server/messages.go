@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -96,7 +95,7 @@ func withMessage(ctx context.Context, m *reprisev1.SendMessageRequest, kind hist
 	case who.ID == "" && m.GetReceipt():
 		return nil, errNoRequestID
 	case who.ID == "":
-		who = api.RequestIdentity{ID: newID(), Sent: time.Now()}
+		who = api.NewIdentity()
 	}
 	who.Receipt = m.GetReceipt()
 	if id := m.GetMessageId(); id != "" {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"time"
 
 	"google.golang.org/grpc/metadata"
 
@@ -51,7 +50,7 @@ func identity(ctx context.Context) (api.RequestIdentity, error) {
 func identityOrNew(ctx context.Context) (api.RequestIdentity, error) {
 	who, err := identity(ctx)
 	if err == nil && who.ID == "" {
-		who = api.RequestIdentity{ID: newID(), Sent: time.Now()}
+		who = api.NewIdentity()
 	}
 	return who, err
 }

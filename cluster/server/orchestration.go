@@ -33,7 +33,7 @@ func (s *orchestrationService) ExecuteInstance(ctx context.Context, m *reprisev1
 		return nil, err
 	}
 	if req.Identity.ID == "" {
-		req.Identity = api.RequestIdentity{ID: newID(), Sent: time.Now()}
+		req.Identity = api.NewIdentity()
 	}
 	patient, cancel := context.WithTimeout(ctx, executePatience)
 	defer cancel()
@@ -73,7 +73,7 @@ func (s *orchestrationService) UpdateInstance(ctx context.Context, m *reprisev1.
 		return nil, err
 	}
 	if who.ID == "" {
-		who = api.RequestIdentity{ID: newID(), Sent: time.Now()}
+		who = api.NewIdentity()
 	}
 	r, err := s.backend.Update(ctx, api.UpdateRequest{Instance: ref, Run: run(ctx), Name: m.GetName(), Input: wire.Payload(m.GetInput()), Tags: m.GetTags(), Identity: who})
 	if err != nil {

@@ -82,7 +82,7 @@ func (s *taskHubService) purgeMatching(ctx context.Context, m *durabletask.Purge
 		patience = min(d, patience)
 	}
 	result, err := purgejob.Run(ctx, s.backend, purgejob.Request{
-		Hub: hub, Filter: filter, Recursive: m.GetRecursive(), Identity: who, Execution: history.ExecutionID(newID()),
+		Hub: hub, Filter: filter, Recursive: m.GetRecursive(), Identity: who, Execution: history.ExecutionID(api.NewID()),
 		Wait: func(job api.InstanceRef, _ int64) error {
 			patient, cancel := context.WithTimeout(ctx, patience)
 			defer cancel()

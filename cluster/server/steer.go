@@ -49,9 +49,9 @@ func (s *taskHubService) RestartInstance(ctx context.Context, m *durabletask.Res
 	case m.GetNewInstanceId() != "":
 		as = history.InstanceID(m.GetNewInstanceId())
 	case m.GetRestartWithNewInstanceId():
-		as = history.InstanceID(newID())
+		as = history.InstanceID(api.NewID())
 	}
-	if _, err := s.backend.Restart(ctx, cluster.RestartRequest{Instance: ref, Run: run(ctx), As: as, Execution: history.ExecutionID(newID()), Identity: who}); err != nil {
+	if _, err := s.backend.Restart(ctx, cluster.RestartRequest{Instance: ref, Run: run(ctx), As: as, Execution: history.ExecutionID(api.NewID()), Identity: who}); err != nil {
 		return nil, fmt.Errorf("restart %q: %w", ref.ID, err)
 	}
 	return &durabletask.RestartInstanceResponse{InstanceId: string(as)}, nil

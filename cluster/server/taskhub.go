@@ -3,8 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
@@ -48,7 +46,7 @@ func (s *taskHubService) StartInstance(ctx context.Context, m *durabletask.Creat
 func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (req api.StartRequest, err error) {
 	id := m.GetInstanceId()
 	if id == "" {
-		id = newID()
+		id = api.NewID()
 	}
 	ref, err := instanceRef(ctx, id)
 	if err != nil {
@@ -82,7 +80,7 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 	}
 	req = api.StartRequest{
 		Instance:  ref,
-		Execution: history.ExecutionID(newID()),
+		Execution: history.ExecutionID(api.NewID()),
 		Name:      m.GetName(),
 		Version:   m.GetVersion().GetValue(),
 		Input:     wire.Payload(m.GetInput()),
@@ -189,11 +187,4 @@ func (s *taskHubService) StreamInstanceHistory(m *durabletask.StreamInstanceHist
 		return s.streamForWorkItem(m, out)
 	}
 	return streamHistory(s.backend, m, out, false)
-}
-
-// newID returns 32 random hex digits, for instance IDs and execution IDs.
-func newID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return hex.EncodeToString(b[:])
 }

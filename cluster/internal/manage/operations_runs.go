@@ -3,7 +3,6 @@ package manage
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -97,11 +96,7 @@ func copyID(c api.Call, of history.InstanceID) history.InstanceID {
 	return history.InstanceID(hex.EncodeToString(sum[:16]))
 }
 
-func newExecutionID() history.ExecutionID {
-	var random [16]byte
-	_, _ = rand.Read(random[:]) // never fails
-	return history.ExecutionID(hex.EncodeToString(random[:]))
-}
+func newExecutionID() history.ExecutionID { return history.ExecutionID(api.NewID()) }
 
 func (m *Rooms) bindRepairs(h api.Handlers) {
 	api.Bind(h, api.RetryActivity, func(ctx context.Context, c api.Call, p api.TaskParams) (api.None, error) {
