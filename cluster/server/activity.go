@@ -60,12 +60,6 @@ func (s *activityService) HeartbeatActivity(ctx context.Context, m *reprisev1.He
 
 // WriteActivityStream adds items of an attempt to a stream.
 func (s *activityService) WriteActivityStream(ctx context.Context, m *reprisev1.WriteActivityStreamRequest) (*reprisev1.WriteActivityStreamResponse, error) {
-	backend, ok := s.backend.(interface {
-		WriteActivityStream(context.Context, api.WriteRequest) error
-	})
-	if !ok {
-		return s.UnimplementedActivityServiceServer.WriteActivityStream(ctx, m)
-	}
 	token, err := parseToken(m.GetToken())
 	if err != nil {
 		return nil, err
@@ -74,7 +68,7 @@ func (s *activityService) WriteActivityStream(ctx context.Context, m *reprisev1.
 	for _, item := range m.GetItems() {
 		req.Items = append(req.Items, item)
 	}
-	if err := backend.WriteActivityStream(ctx, req); err != nil {
+	if err := s.backend.WriteActivityStream(ctx, req); err != nil {
 		return nil, ofToken(token, err)
 	}
 	return &reprisev1.WriteActivityStreamResponse{}, nil

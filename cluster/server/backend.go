@@ -49,6 +49,8 @@ type runCalls interface {
 	CompleteActivity(ctx context.Context, req api.CompleteRequest) error
 	// HeartbeatActivity returns when the progress is committed.
 	HeartbeatActivity(ctx context.Context, req api.HeartbeatRequest) error
+	// WriteActivityStream returns when the items are committed.
+	WriteActivityStream(ctx context.Context, req api.WriteRequest) error
 	// Status is a linearizable read.
 	Status(ctx context.Context, req api.StatusRequest) (api.Instance, error)
 	// Wait returns when the instance has started or ended, as the request says.
@@ -134,6 +136,8 @@ type workerCalls interface {
 	// StreamWorkItemHistory sends the past events that a work item has left out.
 	StreamWorkItemHistory(ctx context.Context, from workers.Caller, id history.InstanceID, send func(*durabletask.HistoryChunk) error) error
 	ConnectGoWorker(ctx context.Context, from workers.Caller, stream workerconn.Stream) error
+	// RefusesPlain reports whether all code of a task hub encrypts, so that it stores no plain payloads.
+	RefusesPlain(history.TaskHub) bool
 	// AnswerRefused says that a worker has answered with a token that has expired.
 	AnswerRefused(ctx context.Context, a workers.Answer, refusal error) error
 }

@@ -22,6 +22,8 @@ var errIdle = errors.New("the backend of the test does not do this")
 
 func (idle) Operations() api.Handlers { return nil }
 
+func (idle) WriteActivityStream(context.Context, api.WriteRequest) error { return errIdle }
+
 func (idle) Send(context.Context, api.SendRequest) (api.SendAnswer, error) {
 	return api.SendAnswer{}, errIdle
 }

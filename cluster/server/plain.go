@@ -16,14 +16,13 @@ import (
 
 // checkPlain refuses a request that would store a plain payload in a task hub whose code encrypts.
 func (s *Server) checkPlain(ctx context.Context, call *access.Call, req any) error {
-	node, ok := s.backend.(interface{ RefusesPlain(history.TaskHub) bool })
-	if !ok || !call.Needs.Stores() {
+	if !call.Needs.Stores() {
 		return nil
 	}
 	if strings.HasPrefix(call.Method, "/TaskHubSidecarService/Complete") { // this node may not know the worker yet
 		return nil
 	}
-	if hub := history.TaskHub(call.TaskHub); first(ctx, wire.PlainOnPurpose) == "" && node.RefusesPlain(hub) && hasPlain(req) {
+	if hub := history.TaskHub(call.TaskHub); first(ctx, wire.PlainOnPurpose) == "" && s.backend.RefusesPlain(hub) && hasPlain(req) {
 		return cmp.Or(checkCluster(ctx, s.backend), cluster.PlainRefusal(hub)) // only its own cluster may refuse a row of an outbox
 	}
 	return nil

@@ -1,11 +1,8 @@
 package server
 
 import (
-	"context"
-
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 )
 
@@ -31,11 +28,3 @@ type rooms struct {
 
 func (r rooms) MemoryBudget() memory.Budget { return r.node.MemoryBudget() }
 func (r rooms) Operations() api.Handlers    { return r.node.Operations() }
-
-// A backend may lack the next two methods. The server asks whether it has them.
-
-func (r rooms) RefusesPlain(hub history.TaskHub) bool { return r.node.Hosts().RefusesPlain(hub) }
-
-func (r rooms) WriteActivityStream(ctx context.Context, req api.WriteRequest) error {
-	return r.node.Runs().WriteActivityStream(ctx, req)
-}

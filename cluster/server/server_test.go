@@ -60,6 +60,8 @@ type fake struct {
 // others has the methods that [fake] lacks. If it is empty, they panic.
 type others struct{ Backend }
 
+func (others) RefusesPlain(history.TaskHub) bool { return false }
+
 func (*fake) MemoryBudget() memory.Budget                                { return memory.Budget{} }
 func (*fake) ClusterID() string                                          { return "" }
 func (*fake) CountRefusal(history.TaskHub, error)                        {}

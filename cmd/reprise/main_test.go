@@ -53,6 +53,8 @@ type backend struct {
 // uncalled has the methods that only tests with a real node need. It is one level deeper, so the other parts hide its methods.
 type uncalled struct{ server.Backend }
 
+func (uncalled) RefusesPlain(history.TaskHub) bool { return false }
+
 func (*backend) MemoryBudget() memory.Budget         { return memory.Divide(1 << 30) }
 func (*backend) ClusterID() string                   { return "c" }
 func (*backend) CountRefusal(history.TaskHub, error) {}
