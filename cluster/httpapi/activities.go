@@ -23,7 +23,7 @@ func (h *Handler) heartbeat(ctx context.Context, c *call) (answer, error) {
 	if err = cmp.Or(err, c.checkPlain(history.Payload(body.Progress))); err != nil {
 		return answer{}, err
 	}
-	return answerAttempt(h.node.Runs().HeartbeatActivity(ctx, api.HeartbeatRequest{Token: token, Progress: history.Payload(body.Progress)}))
+	return found(struct{}{}), h.node.Runs().HeartbeatActivity(ctx, api.HeartbeatRequest{Token: token, Progress: history.Payload(body.Progress)})
 }
 
 func (h *Handler) writeStream(ctx context.Context, c *call) (answer, error) {
@@ -52,7 +52,7 @@ func (h *Handler) writeStream(ctx context.Context, c *call) (answer, error) {
 	if err := c.checkPlain(req.Items...); err != nil {
 		return answer{}, err
 	}
-	return answerAttempt(h.node.Runs().WriteActivityStream(ctx, req))
+	return found(struct{}{}), h.node.Runs().WriteActivityStream(ctx, req)
 }
 
 // maxWriteBodyBytes refuses a body before it is split into items, which may take many times its size.
@@ -82,11 +82,4 @@ func (c *call) bodyWithToken(body any, text *string) (token history.AttemptToken
 	}
 	c.setID(token.Instance)
 	return token, nil
-}
-
-func answerAttempt(err error) (answer, error) {
-	if errors.Is(err, api.ErrStale) {
-		err = fmt.Errorf("%w: the activity has finished, was canceled, or has a newer attempt", err)
-	}
-	return found(struct{}{}), err
 }

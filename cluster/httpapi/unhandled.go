@@ -43,7 +43,7 @@ func (h *Handler) dismissUnhandled(ctx context.Context, c *call) (answer, error)
 		list, err := h.node.Runs().Unhandled(ctx, q)
 		for _, u := range list.Signals {
 			if err == nil && !done[u.Kind] {
-				done[u.Kind], err = true, h.node.Runs().DismissFailedSignals(ctx, api.DismissRequest{
+				done[u.Kind], err = true, h.node.Runs().Dismiss(ctx, api.DismissRequest{
 					Entity: api.InstanceRef{Hub: q.Hub, ID: u.Entity}, Until: q.Filter.Until,
 					Checks: u.Kind == history.UnhandledCheck, Unread: u.Kind == history.UnhandledUnread,
 				})

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/reprise-run/reprise/api"
@@ -84,8 +83,5 @@ func parseToken(text string) (history.AttemptToken, error) {
 
 // ofToken adds the activity of a token to an error.
 func ofToken(t history.AttemptToken, err error) error {
-	if errors.Is(err, api.ErrStale) {
-		return fmt.Errorf("activity %d of %q: %w: the activity has finished, was canceled, or has a newer attempt", t.TaskID, t.Instance, err)
-	}
 	return fmt.Errorf("activity %d of %q: %w", t.TaskID, t.Instance, err)
 }

@@ -71,10 +71,9 @@ func (rs *Runs) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list F
 	return list, nil
 }
 
-// DismissFailedSignals deletes the signals of an entity that failed up to a time, or the dropped events for the ID
-// of an orchestration. It returns when that is committed.
+// Dismiss deletes the unhandled items of one ID and kind, up to a time. It returns when that is committed.
 // Errors: [rpc.ErrUnavailable], [local.ErrNeedsUpgrade], [api.ErrInvalid].
-func (rs *Runs) DismissFailedSignals(ctx context.Context, req api.DismissRequest) error {
+func (rs *Runs) Dismiss(ctx context.Context, req api.DismissRequest) error {
 	if req.Unread && rs.layouts.FormatLevel() < history.UnhandledLevel {
 		return fmt.Errorf("%w before it can dismiss unread events", local.ErrNeedsUpgrade)
 	}

@@ -61,7 +61,7 @@ func (m *Rooms) bindUnhandled(h api.Handlers) {
 		if err := p.Kind.CheckFor(p.ID); err != nil {
 			return api.None{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 		}
-		return api.None{}, m.Runs.DismissFailedSignals(ctx, api.DismissRequest{
+		return api.None{}, m.Runs.Dismiss(ctx, api.DismissRequest{
 			Entity: c.Instance(p.ID), Until: p.Until, Checks: p.Kind == history.UnhandledCheck, Unread: p.Kind == history.UnhandledUnread,
 		})
 	})

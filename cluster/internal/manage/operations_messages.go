@@ -138,10 +138,7 @@ func (m *Rooms) bindAttempts(h api.Handlers) {
 			return api.None{}, err
 		}
 		req.Identity = c.Identity
-		if err = m.Runs.CompleteActivity(ctx, req); errors.Is(err, api.ErrStale) {
-			err = fmt.Errorf("%w: the activity has finished, was canceled, or has a newer attempt", err)
-		}
-		return api.None{}, err
+		return api.None{}, m.Runs.CompleteActivity(ctx, req)
 	}
 	api.Bind(h, api.CompleteActivity, func(ctx context.Context, c api.Call, p api.CompletionParams) (api.None, error) {
 		return complete(ctx, c, p.Token, api.CompleteRequest{Result: history.Payload(p.Result)})

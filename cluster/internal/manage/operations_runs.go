@@ -129,25 +129,9 @@ func resolveRequest(c api.Call, p api.ResolveParams) (req api.ResolveRequest, er
 	if p.Failure != nil && p.Result != nil {
 		return req, fmt.Errorf("%w: give a result or a failure, not both", api.ErrInvalid)
 	}
-	req = api.ResolveRequest{Result: history.Payload(p.Result), Failure: givenFailure(p.Failure), Identity: c.Identity}
+	req = api.ResolveRequest{Result: history.Payload(p.Result), Failure: p.Failure, Identity: c.Identity}
 	req.Activity, err = pendingActivity(c, p.TaskParams)
 	return req, err
-}
-
-// givenFailure copies a failure that a caller has sent as JSON. It leaves out what would break its readers: a null among
-// the inner ones, and Extra, which they take for protobuf.
-func givenFailure(f *history.Failure) *history.Failure {
-	if f == nil {
-		return nil
-	}
-	clean := *f
-	clean.Inner, clean.Extra = nil, nil
-	for _, inner := range f.Inner {
-		if inner != nil {
-			clean.Inner = append(clean.Inner, givenFailure(inner))
-		}
-	}
-	return &clean
 }
 
 func (m *Rooms) bindPreviews(h api.Handlers) {

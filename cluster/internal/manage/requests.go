@@ -122,7 +122,7 @@ func (rs *Runs) Cancel(ctx context.Context, req api.CancelRequest) error {
 // Error: [api.ErrStale] if the result is not wanted any more.
 func (rs *Runs) CompleteActivity(ctx context.Context, req api.CompleteRequest) error {
 	_, err := route.Complete.Invoke(ctx, rs.router, req)
-	return err
+	return explainStale(err)
 }
 
 // HeartbeatActivity says that an attempt still runs, outside the cluster or on a worker of the Durable Task protocol.
@@ -130,6 +130,14 @@ func (rs *Runs) CompleteActivity(ctx context.Context, req api.CompleteRequest) e
 func (rs *Runs) HeartbeatActivity(ctx context.Context, req api.HeartbeatRequest) error {
 	defer rs.pool.KeepAlive(req.Token)()
 	_, err := route.Heartbeat.Invoke(ctx, rs.router, req)
+	return explainStale(err)
+}
+
+// explainStale tells the holder of a token why its attempt may be stale.
+func explainStale(err error) error {
+	if errors.Is(err, api.ErrStale) {
+		return fmt.Errorf("%w: the activity has finished, was canceled, or has a newer attempt", err)
+	}
 	return err
 }
 

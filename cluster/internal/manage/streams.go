@@ -37,5 +37,5 @@ func (rs *Runs) WriteActivityStream(ctx context.Context, req api.WriteRequest) e
 	}
 	defer rs.pool.KeepAlive(req.Token)()
 	_, err := route.Write.Invoke(ctx, rs.router, req)
-	return err
+	return explainStale(err)
 }

@@ -79,7 +79,7 @@ func TestCallsAndFailedSignalsThroughCrashes(t *testing.T) {
 		if err != nil || len(list.Signals) != each {
 			t.Fatalf("%d are listed for one account: %v", len(list.Signals), err)
 		}
-		if err := by.DismissFailedSignals(w.within(time.Minute), api.DismissRequest{Entity: entityRef(accountOf(1).ID()), Until: list.Signals[0].Time}); err != nil {
+		if err := by.Dismiss(w.within(time.Minute), api.DismissRequest{Entity: entityRef(accountOf(1).ID()), Until: list.Signals[0].Time}); err != nil {
 			t.Fatal(err)
 		}
 		w.start("c", 3)

@@ -118,7 +118,7 @@ func TestRetentionKeepsStepsToCheck(t *testing.T) {
 			}
 			dismissed := terminated(startOf("booking", "dismissed", 4200))
 			time.Sleep(time.Minute) // retention passes over it
-			if err := w.nodes[by].DismissFailedSignals(w.within(time.Minute), api.DismissRequest{Entity: dismissed.Ref, Until: dismissed.ToCheck[0].Time, Checks: true}); err != nil {
+			if err := w.nodes[by].Dismiss(w.within(time.Minute), api.DismissRequest{Entity: dismissed.Ref, Until: dismissed.ToCheck[0].Time, Checks: true}); err != nil {
 				t.Fatal(err)
 			}
 			w.until("retention comes back to the dismissed run", func() bool { return gone(dismissed.Ref) })
