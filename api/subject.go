@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -66,49 +65,6 @@ func (s Subject) Slot(hub history.TaskHub) history.Slot {
 		return history.SlotOf(hub, history.LimiterOwner(s.Limiter))
 	}
 	return 0
-}
-
-// Check returns [ErrInvalid] if the ID of an instance or an entity in a request is not valid, a text is not UTF-8, or a
-// failure is malformed. An instanceId with the tag or:"entityId" may name either.
-func Check(request any) error {
-	for _, f := range textFields(request) {
-		var err error
-		switch {
-		case f.optional && f.value == "":
-		case f.orEntity && history.InstanceID(f.value).IsEntity():
-			err = history.ValidateEntityID(history.InstanceID(f.value).Canonical())
-		case f.name == "instanceId":
-			err = history.ValidateOrchestrationID(history.InstanceID(f.value))
-		case f.name == "entityId":
-			err = history.ValidateEntityID(history.InstanceID(f.value))
-		}
-		if err != nil {
-			return fmt.Errorf("%w: %w", ErrInvalid, err)
-		}
-	}
-	if err := checkText(reflect.ValueOf(request), ""); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	return checkFailures(request)
-}
-
-// checkFailures refuses the failures that JSON can express, but that nodes and workers could not read.
-func checkFailures(request any) (err error) {
-	if request == nil {
-		return nil
-	}
-	Conversion{
-		Payload: func(p history.Payload) history.Payload { return p },
-		Failure: func(outer *history.Failure) *history.Failure {
-			for f := range outer.All() {
-				if slices.Contains(f.Inner, nil) || len(f.Extra) > 0 {
-					err = fmt.Errorf("%w: a failure must have no null in inner, and no field extra", ErrInvalid)
-				}
-			}
-			return outer
-		},
-	}.Apply(request)
-	return err
 }
 
 type textField struct {
