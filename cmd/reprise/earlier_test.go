@@ -63,7 +63,7 @@ func TestEarlierExecutions(t *testing.T) {
 	says(0, "status w", id)
 	for _, line := range []string{"history w", "history w -o json", "history w --limit 5", "timeline w"} {
 		says(0, line+" --execution "+id, "monday")
-		says(3, line+" --execution ff", `no execution "ff"`)
+		says(3, line+" --execution ff", "it has no execution")
 	}
 	if got := try(t, "", "history", "w", "--export", file, "--execution", id); got.code != 0 {
 		t.Fatalf("%+v", got)
