@@ -177,11 +177,15 @@ func withAddresses(c cluster.Config) (cluster.Config, error) {
 // Client returns a client of the cluster, with the codec of the registry. Stop closes it.
 func (n *Node) Client() *client.Client { return n.client }
 
-// HTTPAPI returns the operations of the cluster and the management API of Durable Functions, for your own HTTP server:
+// HTTPAPI returns the management API of Durable Functions, for your own HTTP server:
 //
-//	mux.Handle(httpapi.OperationsPath+"/", node.HTTPAPI())
 //	mux.Handle(httpapi.Path+"/", node.HTTPAPI())
 func (n *Node) HTTPAPI() http.Handler { return n.api }
+
+// HTTPOperations returns all operations, for your own HTTP server. They include those that manage the cluster.
+//
+//	mux.Handle(httpapi.OperationsPath+"/", node.HTTPOperations())
+func (n *Node) HTTPOperations() http.Handler { return n.api.Operations() }
 
 // APIAddr returns the address for clients.
 func (n *Node) APIAddr() string { return n.addr }

@@ -69,8 +69,11 @@ func TestTaskHubThatEncryptsRefusesPlainPayloads(t *testing.T) {
 	keyless := dial(t, node.APIAddr())
 	rawGreet := reprise.NewOrchestrator[reprise.Raw, reprise.Raw](greet.Name())
 	errOf := func(_ any, err error) error { return err }
+	mux := http.NewServeMux()
+	mux.Handle(httpapi.Path+"/", node.HTTPAPI())
+	mux.Handle(httpapi.OperationsPath+"/", node.HTTPOperations())
 	webhook := func(path, body string) error {
-		w := visit(node.HTTPAPI(), "POST", path, body, func(r *http.Request) {
+		w := visit(mux, "POST", path, body, func(r *http.Request) {
 			r.Host, r.RemoteAddr = "127.0.0.1", "127.0.0.1:1"
 			if !strings.Contains(path, "/entities") { // these also take text
 				r.Header.Set("Content-Type", "application/json")

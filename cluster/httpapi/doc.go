@@ -8,7 +8,7 @@
 // Package embedded serves both on the node's HTTP port. With a node of package cluster:
 //
 //	handler := httpapi.New(node, logger)
-//	mux.Handle(httpapi.OperationsPath+"/", handler)
+//	mux.Handle(httpapi.OperationsPath+"/", handler.Operations())
 //	mux.Handle(httpapi.Path+"/", handler)
 //
 // Errors become status codes only in errors.go.

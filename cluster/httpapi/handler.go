@@ -33,8 +33,8 @@ const (
 	transferPatience = time.Minute
 )
 
-// Handler serves the API under [OperationsPath], [Path] and [PathV1]. To serve it below another path, use
-// [http.StripPrefix]. It is safe for concurrent use.
+// Handler serves the routes under [Path] and [PathV1], and [Handler.Operations] the rest of the API. To serve one of them
+// below another path, use [http.StripPrefix]. It is safe for concurrent use.
 type Handler struct {
 	memory  memory.Budget
 	node    *cluster.Node
@@ -58,12 +58,13 @@ func New(node *cluster.Node, log *slog.Logger) *Handler {
 	return h
 }
 
-// Before returns a handler that serves the API, and gives all other paths to next. Unlike a
+// Before returns a handler that serves the routes and the operations, and gives all other paths to next. Unlike a
 // [http.ServeMux], it accepts the base paths of Durable Functions in upper and lower case.
 func (h *Handler) Before(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, isOperation := operationName(r)
-		if _, isRoute := belowBase(r.URL.EscapedPath()); isOperation || isRoute {
+		if _, isOperation := operationName(r); isOperation {
+			h.handle(w, r, h.serveOperation, operationFailure)
+		} else if _, isRoute := belowBase(r.URL.EscapedPath()); isRoute {
 			h.ServeHTTP(w, r)
 		} else {
 			next.ServeHTTP(w, r)
@@ -71,12 +72,16 @@ func (h *Handler) Before(next http.Handler) http.Handler {
 	})
 }
 
-// ServeHTTP implements [http.Handler].
-func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	serve, fail := h.serve, failure
-	if _, ok := operationName(r); ok {
-		serve, fail = h.serveOperation, operationFailure
-	}
+// ServeHTTP serves the routes of Durable Functions, which concern only the work in task hubs.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.handle(w, r, h.serve, failure) }
+
+// Operations returns the handler for [OperationsPath]. It stands apart, because it also manages the cluster.
+func (h *Handler) Operations() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.handle(w, r, h.serveOperation, operationFailure) })
+}
+
+// handle answers a request, unless the node stops.
+func (h *Handler) handle(w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter, *http.Request) answer, fail func(error) answer) {
 	if !h.begin() {
 		h.reply(w, r, fail(errStopping))
 		return
