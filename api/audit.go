@@ -27,6 +27,7 @@ func Audited(request, answer any) Subject {
 var forAudit = Conversion{
 	Payload: func(history.Payload) history.Payload { return nil },
 	Failure: func(f *history.Failure) *history.Failure { return &history.Failure{Type: f.Type, Code: f.Code} },
+	Omits:   true,
 
 	dropsReasons: true, // that of a termination is the output of its run
 }

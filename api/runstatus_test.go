@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 func TestPeopleCanReadStatuses(t *testing.T) {
@@ -63,7 +64,11 @@ func TestSomeRequestsAlsoTakeEntities(t *testing.T) {
 
 func TestOutcomesStayOutOfTheAuditLog(t *testing.T) {
 	terminate := TerminateParams{ID: "i", Reason: Reason(`"secret"`)}
-	for _, request := range []any{terminate, ResolveParams{Failure: &history.Failure{Message: "secret"}}} {
+	templated := ScheduleRequest{Spec: schedule.Spec{Target: schedule.Target{Template: `{"key":"secret"}`}}}
+	if got := WithoutPayloads(templated); !reflect.DeepEqual(got, ScheduleRequest{}) {
+		t.Errorf("without payloads, the schedule is %+v", got)
+	}
+	for _, request := range []any{terminate, templated, ResolveParams{Failure: &history.Failure{Message: "secret"}}} {
 		if got := Audited(request, nil).Change; strings.Contains(got, "secret") {
 			t.Errorf("the record has %s", got)
 		}

@@ -18,7 +18,7 @@ type Target struct {
 
 	// Input is the same each time. Template makes the input from the scheduled time; see [Target.InputAt].
 	Input    history.Payload `json:"-"` // see targetJSON
-	Template string          `json:"template,omitempty"`
+	Template string          `json:"template,omitempty" payload:"part"`
 }
 
 // targetJSON is the JSON form of a target. People read it, so an input that is JSON stands there as it is.
