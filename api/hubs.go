@@ -100,6 +100,8 @@ type SetTaskHubRequest struct {
 	PlainArchive bool `json:"plainArchive,omitempty"`
 	// Reset gives the task hub the settings of all others from now on.
 	Reset bool `json:"reset,omitempty"`
+	// KeepLess allows a change that shortens a retention, keeps fewer executions, or removes the archive.
+	KeepLess bool `json:"keepLess,omitempty"`
 }
 
 // CanaryRequest is the request of [SetCanary].

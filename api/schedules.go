@@ -116,6 +116,8 @@ type BackfillRequest struct {
 	To   time.Time `json:"to"`
 	// Again also runs times that have run before.
 	Again bool `json:"again,omitempty"`
+	// AnyNumber lets it run any number of times. Without it, more than 100 are refused.
+	AnyNumber bool `json:"anyNumber,omitempty"`
 	// DryRun only counts the times. That needs only the role read.
 	DryRun bool `json:"dryRun,omitempty"`
 }

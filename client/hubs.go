@@ -27,7 +27,7 @@ func (c *Client) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error {
 	_, err := Do(ctx, c, api.SetTaskHub, api.SetTaskHubRequest{
 		TaskHub: name, Others: name == "", Settings: (*api.HubSettings)(settings), Fields: fields,
-		PlainArchive: settings != nil && settings.PlainArchive, Reset: settings == nil,
+		PlainArchive: settings != nil && settings.PlainArchive, Reset: settings == nil, KeepLess: true,
 	})
 	return err
 }

@@ -186,7 +186,7 @@ func OnlyCount() BackfillOption { return func(r *api.BackfillRequest) { r.DryRun
 // Backfill runs a schedule for the past times in a period that have not run. Both ends belong to the period.
 // It returns how many times will run, one after the other.
 func (s *Schedules) Backfill(ctx context.Context, name string, from, to time.Time, opts ...BackfillOption) (times int64, err error) {
-	request := api.BackfillRequest{Schedule: name, From: from, To: to}
+	request := api.BackfillRequest{Schedule: name, From: from, To: to, AnyNumber: true}
 	for _, opt := range opts {
 		opt(&request)
 	}

@@ -113,6 +113,28 @@ func (s HubSettings) ExposesArchive(before HubSettings) bool {
 	return s.Archive != "" && s.EncryptTo == "" && (before.Archive != s.Archive || before.EncryptTo != "")
 }
 
+// Losses says in which ways the settings keep less than those before them.
+func (s HubSettings) Losses(before HubSettings) (all []string) {
+	for _, status := range []Status{Completed, Failed, Canceled, Terminated} {
+		if ShorterStay(s.Retain.Of(status), before.Retain.Of(status)) {
+			all = append(all, "keep "+strings.ToLower(status.String())+" orchestrations for a shorter time")
+		}
+	}
+	if ShorterStay(s.Retain.Entities, before.Retain.Entities) {
+		all = append(all, "keep idle entities for a shorter time")
+	}
+	if s.KeepExecutions < before.KeepExecutions {
+		all = append(all, "keep fewer earlier executions")
+	}
+	if s.Archive == "" && before.Archive != "" {
+		all = append(all, "let retention purge without an archive")
+	}
+	return all
+}
+
+// ShorterStay compares two times of a [Retention], in which 0 is forever.
+func ShorterStay(stay, than time.Duration) bool { return stay != 0 && (than == 0 || stay < than) }
+
 // DefaultHubSettings are the settings of task hubs in a new cluster.
 func DefaultHubSettings() HubSettings {
 	return HubSettings{Retain: Retention{Completed: 7 * 24 * time.Hour}}

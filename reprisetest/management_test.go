@@ -47,6 +47,35 @@ func TestIncompleteManagementIsRefused(t *testing.T) {
 	})
 }
 
+// The command asks before these changes. Other callers say so in their requests.
+func TestLossesAndLongBackfillsNeedConsent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := reprisetest.Start(t, reprise.NewRegistry()).Client()
+		set := func(more string) error { return errorOf(t, c, api.SetTaskHub, `{"taskHub":"shop",`+more+`}`) }
+		backfill := func(from, more string) error {
+			return errorOf(t, c, api.BackfillSchedule, `{"schedule":"s","from":"`+from+`T00:00:00Z","to":"1999-12-31T00:00:00Z"`+more+`}`)
+		}
+		const month = `"settings":{"retain":{"failed":2592000000000000}},"fields":["retain_failed"]`
+		for i, step := range []struct{ got, want error }{
+			{set(`"settings":{"keepExecutions":2},"fields":["keep_executions"]`), nil},
+			{set(`"settings":{"limits":{"openInstances":5}}`), client.ErrUnconfirmed},
+			{set(`"reset":true`), client.ErrUnconfirmed},
+			{set(month), client.ErrUnconfirmed},
+			{set(month + `,"keepLess":true`), nil},
+			{set(month), nil},
+			{errorOf(t, c, api.SetTaskHub, `{"others":true,`+month+`}`), client.ErrUnconfirmed},
+			{errorOf(t, c, api.CreateSchedule, `{"schedule":"s","spec":{"cron":"@daily","target":{"orchestration":"o"}}}`), nil},
+			{backfill("1970-01-01", ""), client.ErrUnconfirmed},
+			{backfill("1999-12-30", ""), nil},
+			{backfill("1999-01-01", `,"anyNumber":true`), nil},
+		} {
+			if !errors.Is(step.got, step.want) {
+				t.Errorf("step %d: %v; want %v", i, step.got, step.want)
+			}
+		}
+	})
+}
+
 func TestRequestsCannotSetWhatNodesStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, c := t.Context(), reprisetest.Start(t, reprise.NewRegistry()).Client()

@@ -312,6 +312,34 @@ func (hs *Hubs) checkPlainArchive(ctx context.Context, name history.TaskHub, nex
 	return nil
 }
 
+// checkLosses refuses a change after which a task hub keeps less, unless its caller has chosen that.
+func (hs *Hubs) checkLosses(ctx context.Context, r api.SetTaskHubRequest) (err error) {
+	if r.KeepLess {
+		return nil
+	}
+	if err := hs.router.AwaitLayout(ctx); err != nil {
+		return err
+	}
+	_ = hs.admin.fetchNewestLayout(ctx) // as for TaskHub
+	before, next := hs.layouts.Hub(r.TaskHub), hs.layouts.Current().OtherHubs
+	switch {
+	case r.Reset && r.Others:
+		next = history.HubSettings{}
+	case r.Reset:
+	case len(r.Fields) == 0:
+		next = history.HubSettings(*r.Settings)
+	default:
+		if next, err = before.With(history.HubSettings(*r.Settings), r.Fields...); err != nil {
+			return fmt.Errorf("%w: %w", api.ErrInvalid, err)
+		}
+	}
+	if losses := next.Losses(before); len(losses) > 0 {
+		return fmt.Errorf("%w: it would %s; times are nanoseconds, and without fields all settings are replaced; set keepLess if you mean that",
+			ErrUnconfirmed, strings.Join(losses, ", and "))
+	}
+	return nil
+}
+
 // checkArchiveKeys checks [history.HubSettings].EncryptTo.
 func checkArchiveKeys(encryptTo string) error {
 	if encryptTo == "" {

@@ -27,7 +27,11 @@ func (m *Rooms) bindHubs(h api.Handlers) {
 			return fmt.Errorf("%w: give either taskHub or others", api.ErrInvalid)
 		case r.Reset == (r.Settings != nil):
 			return fmt.Errorf("%w: give either settings or reset", api.ErrInvalid)
-		case r.Reset:
+		}
+		if err := m.Hubs.checkLosses(ctx, r); err != nil {
+			return err
+		}
+		if r.Reset {
 			return m.Hubs.SetTaskHub(ctx, r.TaskHub, nil, r.Fields...)
 		}
 		settings := history.HubSettings(*r.Settings)

@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
@@ -78,8 +79,18 @@ func (m *Rooms) bindSchedules(h api.Handlers) {
 		return api.Triggered{Instance: a.Instance}, err
 	})
 	api.Bind(h, api.BackfillSchedule, func(ctx context.Context, c api.Call, r api.BackfillRequest) (api.Backfilled, error) {
-		a, err := change(ctx, c, r.Schedule, schedule.Command{Action: schedule.Backfill, From: r.From.UTC(), To: r.To.UTC(), Again: r.Again, DryRun: r.DryRun})
-		return api.Backfilled{Times: a.Times}, err
+		backfill := func(dryRun bool) (api.Backfilled, error) {
+			a, err := change(ctx, c, r.Schedule, schedule.Command{Action: schedule.Backfill, From: r.From.UTC(), To: r.To.UTC(), Again: r.Again, DryRun: dryRun})
+			return api.Backfilled{Times: a.Times}, err
+		}
+		if !r.DryRun && !r.AnyNumber {
+			if planned, err := backfill(true); err != nil { // a repeated request gets the number of its first attempt
+				return planned, err
+			} else if planned.Times > Unconfirmed {
+				return planned, fmt.Errorf("%w: %d times would run, which is more than %d; set anyNumber if you mean that", ErrUnconfirmed, planned.Times, Unconfirmed)
+			}
+		}
+		return backfill(r.DryRun)
 	})
 }
 

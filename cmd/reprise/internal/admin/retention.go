@@ -59,35 +59,13 @@ func (c hubChange) confirm(ctx context.Context, p *cli.Program, to *client.Clien
 		if err != nil {
 			return err
 		}
-		losses = append(losses, lossesOf(hub.Settings, next)...)
+		losses = append(losses, next.Losses(hub.Settings)...)
 	}
 	if slices.Sort(losses); len(losses) == 0 {
 		return nil
 	}
 	return consent.Ask(ctx, p, "%s", strings.Join(slices.Compact(losses), ", and "))
 }
-
-// lossesOf says in which ways the next settings keep less.
-func lossesOf(before, next history.HubSettings) (all []string) {
-	for _, r := range retained {
-		if shorter(next.Retain.Of(r.status), before.Retain.Of(r.status)) {
-			all = append(all, "keep "+strings.ToLower(r.status.String())+" orchestrations for a shorter time")
-		}
-	}
-	if shorter(next.Retain.Entities, before.Retain.Entities) {
-		all = append(all, "keep idle entities for a shorter time")
-	}
-	if next.KeepExecutions < before.KeepExecutions {
-		all = append(all, "keep fewer earlier executions")
-	}
-	if next.Archive == "" && before.Archive != "" {
-		all = append(all, "let retention purge without an archive")
-	}
-	return all
-}
-
-// shorter compares two times of retention, for which 0 is forever.
-func shorter(stay, than time.Duration) bool { return stay != 0 && (than == 0 || stay < than) }
 
 // noteRetention says for how long orchestrations will stay, and how many that purges.
 func noteRetention(ctx context.Context, p *cli.Program, c *client.Client, change hubChange) error {
@@ -138,7 +116,7 @@ func notePurges(ctx context.Context, p *cli.Program, c *client.Client, change hu
 		}
 		for _, r := range retained {
 			stay := next.Retain.Of(r.status)
-			if !shorter(stay, hub.Settings.Retain.Of(r.status)) {
+			if !history.ShorterStay(stay, hub.Settings.Retain.Of(r.status)) {
 				continue
 			}
 			due, soon, err := countDue(ctx, c.InTaskHub(hub.Name), r.status, stay)
@@ -161,7 +139,7 @@ func noteExpiry(ctx context.Context, p *cli.Program, c *client.Client, hubs []cl
 	if change.settings != nil {
 		stay = change.settings.Retain.Entities
 	}
-	if !shorter(stay, before) {
+	if !history.ShorterStay(stay, before) {
 		return
 	}
 	p.Note("this deletes each entity that has been idle %s, also those that exist now; %s", stayInWords(stay), fateOfPurged(""))
