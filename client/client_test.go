@@ -272,6 +272,7 @@ func TestTooOldIsStampedAnew(t *testing.T) {
 		{"after a refusal that promises nothing", []said{vague, tooOld}, 2, 0, ErrExpired},
 		{"after a lost leader", []said{away, tooOld}, 2, 0, ErrExpired},
 		{"after a lost answer", []said{lost, tooOld}, 2, 0, ErrExpired},
+		{"an older node after a lost answer", []said{lost, {codes.Unimplemented, nil}}, 2, 0, ErrExpired},
 		{"a lost answer between", []said{tooOld, lost, tooOld}, 3, 1, ErrExpired},
 	} {
 		n := &fakeNode{says: c.says, start: works}
