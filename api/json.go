@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -43,7 +44,13 @@ func (o *Operation) DecodeRequest(data []byte) (any, error) {
 		return nil, fmt.Errorf("%w: the request has %d bytes; %s takes at most %d", ErrTooLarge, len(data), o.Name, o.MaxRequestBytes())
 	}
 	request := reflect.New(o.Request)
-	if err := decodeStrictly(data, request.Interface()); err != nil {
+	err := decodeStrictly(data, request.Interface())
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		err = wrongType(wrong)
+	} else if err != nil || hasOwnDecoding(o.Request) {
+		err = cmp.Or(unknownField(data, o.Request), err)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w: read the request of %s: %w", ErrInvalid, o.Name, err)
 	}
 	return request.Elem().Interface(), nil

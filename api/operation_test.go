@@ -47,6 +47,27 @@ func TestEveryFieldSurvivesJSON(t *testing.T) {
 	}
 }
 
+func TestErrorsNameTheFieldsOfJSON(t *testing.T) {
+	for _, c := range []struct {
+		op         *Operation
+		text, want string
+	}{
+		{CreateSchedule.Operation, `{"spec":{"target":{"input":{"any":[1]},"tempalte":""}}}`, `unknown field "tempalte"; target has the fields [entity input inputBytes`},
+		{SetTaskHub.Operation, `{"settings":{"canary":{"precent":1}}}`, `unknown field "precent"; canary has`},
+		{ListInstances.Operation, `{"status":["Failed"]}`, "the request has the fields [cursor filter limit payloads]"},
+		{ListInstances.Operation, `{"filter":{"where":[{"key":"a"},{"value":"b"}]}}`, `unknown field "value"; where has`},
+		{Start.Operation, `{"tags":{"a":"b"},"id":"c"}`, "instanceId"},
+		{Start.Operation, `{"timeout":30}`, `in timeout: want a duration such as "90s", not number`},
+		{Start.Operation, `{"tags":{"a":1}}`, "want a string, not number"},
+		{Start.Operation, `[1]`, "want an object, not array"},
+		{ChangeLimiter.Operation, `{"holdFor":"30m"}`, "in holdFor: want a whole number of nanoseconds, not string"},
+	} {
+		if _, err := c.op.DecodeRequest([]byte(c.text)); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s %s: %v; want %q", c.op.Name, c.text, err, c.want)
+		}
+	}
+}
+
 func TestBadRequestsSayWhy(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"limitr":"a"}`:            `unknown field "limitr"`,

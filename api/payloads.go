@@ -117,21 +117,24 @@ func (c Conversion) apply(v reflect.Value) reflect.Value {
 	return out
 }
 
-// typesWithPayloads remembers the results of [hasPayloads].
-var typesWithPayloads sync.Map
-
 // hasPayloads reports whether a value of a type can hold a payload.
-func hasPayloads(t reflect.Type) bool {
-	has, known := typesWithPayloads.Load(t)
-	if !known {
-		has = leadsToPayload(t, map[reflect.Type]bool{})
-		typesWithPayloads.Store(t, has)
+var hasPayloads = typeSearch(func(t reflect.Type) bool { return slices.Contains(payloadTypes, t) })
+
+// typeSearch returns a function that reports whether a type is or contains a wanted one. It remembers its results.
+func typeSearch(wanted func(reflect.Type) bool) func(reflect.Type) bool {
+	var results sync.Map
+	return func(t reflect.Type) bool {
+		has, known := results.Load(t)
+		if !known {
+			has = leadsTo(wanted, t, map[reflect.Type]bool{})
+			results.Store(t, has)
+		}
+		return has.(bool)
 	}
-	return has.(bool)
 }
 
-func leadsToPayload(t reflect.Type, seen map[reflect.Type]bool) bool {
-	if slices.Contains(payloadTypes, t) {
+func leadsTo(wanted func(reflect.Type) bool, t reflect.Type, seen map[reflect.Type]bool) bool {
+	if wanted(t) {
 		return true
 	}
 	if seen[t] {
@@ -140,10 +143,10 @@ func leadsToPayload(t reflect.Type, seen map[reflect.Type]bool) bool {
 	seen[t] = true
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Map:
-		return leadsToPayload(t.Elem(), seen)
+		return leadsTo(wanted, t.Elem(), seen)
 	case reflect.Struct:
 		for f := range t.Fields() {
-			if f.IsExported() && leadsToPayload(f.Type, seen) {
+			if f.IsExported() && leadsTo(wanted, f.Type, seen) {
 				return true
 			}
 		}
