@@ -12,7 +12,7 @@ import (
 var (
 	RaiseEvent = declare[EventParams, Raised](Operation{
 		Name: "RaiseEvent", Need: Operator, Effect: Changes, Adds: true,
-		Summary: "Sends an event to an orchestration that has not ended, or starts one for it.",
+		Summary: "Sends an event to an orchestration that has not ended.",
 	})
 	Query = declare[QueryParams, Reply](Operation{
 		Name: "Query", Need: Reader, Waits: true,
@@ -90,6 +90,9 @@ type EventParams struct {
 	// Start begins a run for the message if the ID has none, or has an ended one that is to be replaced.
 	Start *NewRun `json:"start,omitempty"`
 }
+
+// Starts returns the run that the message may start, or nil.
+func (p EventParams) Starts() *NewRun { return p.Start }
 
 // Raised is the answer of [RaiseEvent].
 type Raised struct {

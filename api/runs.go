@@ -12,7 +12,7 @@ import (
 var (
 	Start = declare[StartParams, Started](Operation{
 		Name: "Start", Need: Operator, Effect: Changes, Adds: true,
-		Summary: "Starts an orchestration, which waits for its code if no node or worker has that yet.",
+		Summary: "Starts an orchestration. Over HTTP, it refuses the name of an orchestrator that nobody runs.",
 	})
 	GetInstance = declare[OneInstance, RunStatus](Operation{
 		Name: "GetInstance", Need: Reader,
@@ -50,6 +50,9 @@ type NewRun struct {
 	// ReplaceExisting lists the statuses in which a run with the same ID is deleted, so that all steps run again.
 	ReplaceExisting []history.Status `json:"replaceExisting,omitempty"`
 }
+
+// Starts returns the description itself. Each request that may start a run has this method.
+func (r NewRun) Starts() *NewRun { return &r }
 
 // StartParams is the request of [Start].
 type StartParams struct {

@@ -82,7 +82,7 @@ func (c Change) Validate() error {
 		for _, a := range JobActions() {
 			names = append(names, string(a))
 		}
-		return fmt.Errorf("a job cannot %q orchestrations; use one of %s", c.Action, strings.Join(names, ", "))
+		return fmt.Errorf("%q is not an action; use one of %s", c.Action, strings.Join(names, ", "))
 	case uses.Event && c.Event == "":
 		return fmt.Errorf("%s needs the name of an event", c.Action)
 	case uses.Outcome && (c.Data == nil) == (c.Reason == ""):

@@ -66,6 +66,23 @@ func (c codeCheck) resolve(ctx context.Context, work history.Work) (string, erro
 	return names[0], nil
 }
 
+// checkStart refuses the request of an operation if it would start an orchestrator that nobody runs under exactly that name.
+func (c codeCheck) checkStart(ctx context.Context, hub history.TaskHub, request any) error {
+	starter, ok := request.(interface{ Starts() *api.NewRun })
+	if !ok {
+		return nil
+	}
+	run := starter.Starts()
+	if run == nil || run.Name == "" { // the handler refuses an empty name
+		return nil
+	}
+	name, err := c.resolve(ctx, history.Work{Hub: hub, Kind: history.OrchestratorWork, Name: run.Name, Version: run.Version})
+	if err == nil && name != run.Name {
+		err = fmt.Errorf("%w: %q is spelled %q", errNoCode, run.Name, name)
+	}
+	return err
+}
+
 // present returns the names that a start may mean, among those of Go programs and connected workers.
 func (c codeCheck) present(ctx context.Context, work history.Work) ([]string, error) {
 	names, asWritten := c.source.BoundSpellings(work), []string{work.Name}

@@ -115,6 +115,9 @@ func (h *Handler) operate(ctx context.Context, c *call, request any) (result any
 	ctx, end := h.limit(ctx, c.op)
 	defer end()
 
+	if err := h.code.checkStart(ctx, call.Hub, request); err != nil {
+		return nil, nil, explained(ctx, c.op, request, err)
+	}
 	do := func(ctx context.Context) (any, error) { return h.doOperation(ctx, c.op, call, request) }
 	reads := c.op.Effect == api.Reads
 	if reads && c.request.Header.Get(api.DispensableKey) != "" {

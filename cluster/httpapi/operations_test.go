@@ -141,6 +141,16 @@ func TestStartsAndEvents(t *testing.T) {
 	a.op(event+`}`, 410, `…replaceExisting…`)
 }
 
+func TestMistakesAreRefused(t *testing.T) {
+	t.Parallel()
+	a, _ := startWithCounter(t)
+	a.op(`Start {"instanceId":"a","name":"gaet"}`, 400, `{"code":"unbound",…check the name…`)
+	a.op(`RaiseEvent {"instanceId":"a","name":"open","start":{"name":"Gate"}}`, 400, `{"code":"unbound",…is spelled \"gate\"…`)
+	a.op(`GetInstance {"instanceId":"a"}`, 404, `…`)
+	a.op(`CreateSchedule {"schedule":"s","spec":{"every":"1h","target":{"orchestration":"gate","inptu":1}}}`, 400, `…inptu…`)
+	a.op(`ChangeLimiter {"limiter":"l","hold":true,"holdFor":1800}`, 400, `…nanoseconds…`)
+}
+
 func TestRepeatedChangesTakeEffectOnce(t *testing.T) {
 	t.Parallel()
 	a, _ := startWithCounter(t)

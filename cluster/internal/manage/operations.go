@@ -3,6 +3,7 @@ package manage
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
@@ -45,9 +46,15 @@ func (m *Rooms) bindLimiters(h api.Handlers) {
 		return m.Flow.Limiter(ctx, c.Hub, q)
 	})
 	api.Bind(h, api.ChangeLimiter, func(ctx context.Context, c api.Call, change history.LimiterChange) (history.LimiterState, error) {
+		if change.HoldFor > 0 && change.HoldFor < shortestHold {
+			return history.LimiterState{}, fmt.Errorf("%w: a hold of %v; want at least %v (holdFor is in nanoseconds)", api.ErrInvalid, change.HoldFor, shortestHold)
+		}
 		return m.Flow.ChangeLimiter(ctx, c.Hub, change, c.Identity)
 	})
 }
+
+// shortestHold is the shortest time for which an operator closes a limiter. Less would be over before the answer.
+const shortestHold = 10 * time.Millisecond
 
 // keysPerPage returns the size of the page that a request for the keys of a queue or a limiter gets.
 func keysPerPage(asked int) (int, error) {
