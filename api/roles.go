@@ -3,6 +3,8 @@ package api
 import (
 	"fmt"
 	"strings"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 // Role is a set of rights in a task hub.
@@ -78,6 +80,14 @@ type Need struct {
 
 // Stores reports whether a call with this need may store payloads in its task hub. Readers store nothing.
 func (n Need) Stores() bool { return n.Role&RoleWork != 0 && n.Where == InHub }
+
+// Refusal tells a person who lacks the role what they need for a call in a task hub.
+func (n Need) Refusal(hub history.TaskHub) string {
+	if n.Where == Everywhere {
+		return fmt.Sprintf(`You need the role %s for all task hubs ("*").`, n.Role)
+	}
+	return fmt.Sprintf("You need the role %s in the task hub %q.", n.Role, hub)
+}
 
 // What calls need.
 var (

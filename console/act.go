@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/userfile"
@@ -47,9 +48,8 @@ type plan struct {
 	// Hidden are the parameters that the form passes on.
 	Hidden url.Values
 
-	reads     bool // it changes nothing, so every visitor may do it
-	purges    bool // so it needs a higher role
-	ofCluster bool // it changes the whole cluster, which needs the highest role
+	reads bool     // it changes nothing, so every visitor may do it
+	needs api.Need // that of its operation; zero: [api.Operator]
 	// do carries the action out, and returns the page that shows its effect.
 	do func() (string, error)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 )
 
@@ -14,7 +15,7 @@ func planDrain(ctx context.Context, v *visit) (*plan, error) {
 		return nil, err
 	}
 	name := v.Get("node")
-	p := &plan{Subject: "node " + name, Back: v.To("cluster"), ofCluster: true}
+	p := &plan{Subject: "node " + name, Back: v.To("cluster"), needs: api.DrainNode.Need}
 	switch action := v.Get("action"); action {
 	case "drain":
 		p.Verb = "Drain"

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/parse"
@@ -32,7 +33,7 @@ func loadEntities(ctx context.Context, v *visit) (_ any, err error) {
 
 // planExpiry sets for how long idle entities stay.
 func planExpiry(ctx context.Context, v *visit) (*plan, error) {
-	p := &plan{Verb: "Set the expiry", Subject: "of idle entities", Back: v.To("entities"), ofCluster: true}
+	p := &plan{Verb: "Set the expiry", Subject: "of idle entities", Back: v.To("entities"), needs: api.SetTaskHub.Need}
 	text := strings.TrimSpace(v.Get("stay"))
 	if p.Asks = text == ""; p.Asks {
 		p.Fields = []field{{"stay", "For how long they stay, or forever", "30d"}}

@@ -1,10 +1,14 @@
 package console
 
-import "context"
+import (
+	"context"
+
+	"github.com/reprise-run/reprise/api"
+)
 
 // planFreeze begins to freeze the cluster.
 func planFreeze(ctx context.Context, v *visit) *plan {
-	p := &plan{Verb: "Freeze", Subject: "the cluster", Back: v.To("cluster"), ofCluster: true}
+	p := &plan{Verb: "Freeze", Subject: "the cluster", Back: v.To("cluster"), needs: api.FreezeCluster.Need}
 	p.Consequences = []string{
 		"The cluster accepts no change, in any task hub. Clients are told to try again, and can still read.",
 		"Running activities go on until they end. No other one starts, and no timer fires.",
@@ -19,7 +23,7 @@ func planFreeze(ctx context.Context, v *visit) *plan {
 
 // planThaw ends a freeze.
 func planThaw(ctx context.Context, v *visit) *plan {
-	p := &plan{Verb: "Thaw", Subject: "the cluster", Back: v.To("cluster"), ofCluster: true}
+	p := &plan{Verb: "Thaw", Subject: "the cluster", Back: v.To("cluster"), needs: api.ThawCluster.Need}
 	p.Consequences = []string{
 		"The cluster runs again. Timers that have become due fire at once.",
 		"If a restored cluster has taken over its work, both will do that work.",

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/internal/certs"
 )
@@ -18,7 +19,7 @@ func loadRevoked(ctx context.Context, v *visit) (any, error) { return v.client.R
 // planRemove removes a node, and may revoke its certificates. The latter also works for a node that was removed earlier.
 func planRemove(ctx context.Context, v *visit) (*plan, error) {
 	name, revoke, force := strings.TrimSpace(v.Get("node")), v.Get("keep") != "yes", v.Get("force") == "yes"
-	p := &plan{Verb: "Remove", Subject: "node " + name, Back: v.To("cluster"), Danger: true, ofCluster: true}
+	p := &plan{Verb: "Remove", Subject: "node " + name, Back: v.To("cluster"), Danger: true, needs: api.RemoveNode.Need}
 	if p.Asks = name == ""; p.Asks {
 		p.Verb, p.Subject, p.Danger, p.Fields = "Revoke", "a node that was removed", false, []field{{"node", "Name of the node", "n2"}}
 		return p, nil
@@ -65,7 +66,7 @@ func planRemove(ctx context.Context, v *visit) (*plan, error) {
 
 // planRevoke revokes a certificate, or undoes that.
 func planRevoke(ctx context.Context, v *visit, undo bool) *plan {
-	p := &plan{Verb: "Revoke", Subject: "a certificate", Back: v.To("revoked"), Posts: true, ofCluster: true}
+	p := &plan{Verb: "Revoke", Subject: "a certificate", Back: v.To("revoked"), Posts: true, needs: api.RevokeCertificate.Need}
 	if undo {
 		p.Verb = "Accept"
 	}

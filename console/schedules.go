@@ -160,6 +160,9 @@ func (t timetable) planBackfill(ctx context.Context, v *visit, p *plan) error {
 	n, err := v.client.Schedules().Backfill(ctx, t.Spec.Name, from, to, client.OnlyCount())
 	period := fmt.Sprintf("from %s to %s", t.InZone(from), t.InZone(to))
 	p.Consequences = []string{sentence(t.Does() + " " + count(n, "time")), "These are the times " + period + " that have not run."}
+	if delay := t.BackfillDelay(); delay != "" {
+		p.Consequences = append(p.Consequences, sentence(delay))
+	}
 	if n == 0 {
 		p.Refusal = "No time " + period + " is left to run."
 	}

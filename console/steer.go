@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
@@ -24,7 +25,7 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 	change := history.Change{Action: history.Action(v.Get("action")), Reason: v.Get("reason")}
 	action := actions.Of(change.Action)
 	p := &plan{Verb: verb(change.Action), Subject: subject, Back: back, Fields: only(action.Reason, reasonField)}
-	p.Danger, p.purges = action.Danger, change.Action == history.Purge
+	p.Danger, p.needs = action.Danger, api.NeedOf(change.Action)
 	variant := func(parameter, on, off string) bool {
 		if v.Get(parameter) == "" {
 			p.Variant = &link{on, v.With(parameter, "yes")}

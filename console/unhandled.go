@@ -55,7 +55,9 @@ func planDismiss(ctx context.Context, v *visit) (*plan, error) {
 		return p, nil
 	}
 	var newest time.Time
+	var items int64
 	for i, u := range l.Items {
+		items += u.Count()
 		if u.Time.After(newest) {
 			newest = u.Time
 		}
@@ -63,8 +65,8 @@ func planDismiss(ctx context.Context, v *visit) (*plan, error) {
 			p.Consequences = append(p.Consequences, fmt.Sprintf("No longer listed for %s: %s (%s).", u.Entity, u.Operation, history.Shorten(u.Failure.Text(), 200)))
 		}
 	}
-	p.Seen = fmt.Sprint(len(l.Items), " ", iso(newest))
-	p.Consequences = append(p.Consequences, fmt.Sprintf("Deletes %s with their data, and the older ones of the same IDs and kinds.", count(len(l.Items), "item")),
+	p.Seen = fmt.Sprint(items, " ", iso(newest))
+	p.Consequences = append(p.Consequences, fmt.Sprintf("Deletes %s with their data, and the older ones of the same IDs and kinds.", count(items, "item")),
 		"Earlier executions that were kept for steps to check are deleted. Retention no longer spares the runs.")
 	p.do = func() (string, error) { return p.Back, v.client.Dismiss(ctx, l.Items...) }
 	return p, nil

@@ -1,9 +1,10 @@
 package console
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -33,15 +34,12 @@ func (v *visit) roleRefusal(p *plan) string {
 	if v.Visitor == nil || p.reads {
 		return ""
 	}
-	if p.ofCluster && !v.Visitor.MayAdminister {
-		return `You need the role administer for all task hubs ("*").`
-	}
-	role, has := "operate", v.Visitor.MayOperate
-	if p.purges {
-		role, has = "administer", v.Visitor.MayAdminister
+	need, has := cmp.Or(p.needs, api.Operator), v.Visitor.MayOperate
+	if need.Role == api.RoleAdminister {
+		has = v.Visitor.MayAdminister
 	}
 	if has {
 		return ""
 	}
-	return fmt.Sprintf("You need the role %s in the task hub %q.", role, v.Hub())
+	return need.Refusal(v.Hub())
 }

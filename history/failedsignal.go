@@ -28,6 +28,9 @@ type Unhandled struct {
 	More int64 `json:"more,omitempty" msgpack:",omitempty"`
 }
 
+// Count returns for how many items it stands.
+func (f Unhandled) Count() int64 { return max(f.More, 1) }
+
 // unhandledJSON has the input as a [JSONPayload].
 type unhandledJSON struct {
 	unhandledFields

@@ -8,6 +8,8 @@ type Preview struct {
 	// ShortRefusal is set with most refusals of a rewind. It explains the objections of the plan, and names no flag.
 	ShortRefusal string   `json:"shortRefusal,omitempty" msgpack:"-"`
 	Consequences []string `json:"consequences,omitempty"`
+	// Losses are those consequences of a purge that a person should also see without a dry run.
+	Losses []string `json:"losses,omitempty" msgpack:"-"`
 	// RunsAgain are the first [MaxReruns] activities that a rewind runs again, also in sub-orchestrations.
 	// MoreRunAgain counts the others.
 	RunsAgain    []Rerun `json:"runsAgain,omitempty"`

@@ -180,3 +180,11 @@ func reversed[T any](all []T) []T {
 	slices.Reverse(all)
 	return all
 }
+
+// BackfillDelay says why the times of a backfill would not run now. Empty: nothing delays them.
+func (v View) BackfillDelay() string {
+	if v.Status == Paused {
+		return "the schedule is paused, so these times wait until you resume it"
+	}
+	return ""
+}

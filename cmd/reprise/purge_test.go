@@ -46,20 +46,6 @@ func TestPurgeCommand(t *testing.T) {
 	}
 }
 
-// A task hub with an archive does not archive what a person purges, so the command says that. With filters,
-// the node does; see TestCommandAndConsoleSayTheSame.
-func TestPurgeDoesNotArchive(t *testing.T) {
-	serve(t)
-	const want = "purge writes nothing to the archive /mnt/a; only retention does\n"
-	if got := try(t, "", "purge", "i"); got.stderr != "" {
-		t.Errorf("without an archive: %+v", got)
-	}
-	try(t, "", "hub", "set", "default", "--archive", "/mnt/a", "--plain")
-	if got := try(t, "", "purge", "i"); got.code != 0 || !strings.Contains(got.stderr, want) {
-		t.Errorf("%+v", got)
-	}
-}
-
 func TestCompactCommand(t *testing.T) {
 	serve(t)
 	if got := try(t, "", "cluster", "compact"); got.code != 0 || !strings.Contains(got.stdout, ": 20 bytes, before 500\n") || !strings.Contains(got.stderr, "compacting ") {

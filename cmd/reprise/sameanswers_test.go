@@ -24,12 +24,19 @@ var dialogText = regexp.MustCompile(`<p id="refusal"[^>]*>(.*?)</p>|<ul id="cons
 // A dry run and the console's dialog have the sentences of the node's preview, and the dialog has no others.
 func TestCommandAndConsoleSayTheSame(t *testing.T) {
 	s := newOutage(t)
-	s.fail("apology1", "wires1", "own-parent1", "declined1")
+	s.fail("apology1", "wires1", "own-parent1", "declined1", "sleep1")
 	s.says(cli.ExitOK, "start unbound --id open")
+	s.says(cli.ExitOK, "purge sleep1", "!archive")
 	s.says(cli.ExitOK, "hub set default --plain --archive "+t.TempDir())
 	c := orPanic(client.Dial([]string{os.Getenv("REPRISE_ADDRESS")}))
 	defer c.Close()
 	site := console.New(c)
+	dialog := func(query string) string {
+		r, w := httptest.NewRequest(http.MethodGet, "http://localhost/act?"+query, nil), httptest.NewRecorder()
+		r.RemoteAddr = "127.0.0.1:1"
+		site.ServeHTTP(w, r)
+		return w.Body.String()
+	}
 	for _, dry := range []struct{ command, dialog, has string }{
 		{"rewind declined1", "action=rewind&id=declined1", "goes back"},
 		{"rewind wires1", "action=rewind&id=wires1", "at most once"},
@@ -60,12 +67,10 @@ func TestCommandAndConsoleSayTheSame(t *testing.T) {
 			t.Errorf("%s printed %+v; want %q, with %q", dry.command, printed, want, dry.has)
 		}
 
-		r, w := httptest.NewRequest(http.MethodGet, "http://localhost/act?"+dry.dialog, nil), httptest.NewRecorder()
-		r.RemoteAddr = "127.0.0.1:1"
-		site.ServeHTTP(w, r)
-		found := dialogText.FindStringSubmatch(w.Body.String())
+		page := dialog(dry.dialog)
+		found := dialogText.FindStringSubmatch(page)
 		if found == nil {
-			t.Fatalf("%s: %s", dry.dialog, w.Body)
+			t.Fatalf("%s: %s", dry.dialog, page)
 		}
 		shown := strings.Split(html.UnescapeString(found[1]+found[2]), "<li>")
 		if !strings.Contains(dry.dialog, "id=") { // it repeats the filter
@@ -75,5 +80,13 @@ func TestCommandAndConsoleSayTheSame(t *testing.T) {
 			t.Errorf("%s:\nthe console says %q\nthe command says %q", dry.command, shown, want)
 		}
 	}
+	s.says(cli.ExitOK, "schedule create nightly --every 1d --start order")
+	s.says(cli.ExitOK, "schedule pause nightly")
+	const waits = "schedule is paused, so these times wait"
+	s.says(cli.ExitOK, "schedule backfill nightly 2020-01-01 2020-01-03 --dry-run", waits)
+	if page := dialog("action=backfill&schedule=nightly&from=2020-01-01&to=2020-01-03"); !strings.Contains(page, waits) {
+		t.Errorf("the dialog of a backfill: %s", page)
+	}
+	s.says(cli.ExitOK, "purge declined1", "Nothing is written to the archive", "!for good")
 	s.says(cli.ExitOK, "purge --name order --yes", "Nothing is written to the archive")
 }

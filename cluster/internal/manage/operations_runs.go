@@ -180,7 +180,7 @@ func forCaller(ctx context.Context, c api.Call, action history.Action) func(hist
 // missingRole says which role the caller lacks for an action. Empty: none.
 func missingRole(ctx context.Context, c api.Call, action history.Action) string {
 	if need := api.NeedOf(action); !access.May(ctx, need, string(c.Hub)) {
-		return fmt.Sprintf("You need the role %s in the task hub %q.", need.Role, c.Hub)
+		return need.Refusal(c.Hub)
 	}
 	return ""
 }

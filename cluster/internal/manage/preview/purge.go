@@ -24,10 +24,13 @@ func Purge(f PurgeFacts) history.Preview {
 	} else if f.Gone {
 		s = consequences{"Its run is deleted already."}
 	}
+	var losses consequences
 	if len(f.ToCheck) > 0 {
-		s = append(s, "Its steps to check are forgotten: "+history.DescribeSteps(f.ToCheck)+".")
+		losses = append(losses, "Its steps to check are forgotten: "+history.DescribeSteps(f.ToCheck)+".")
 	}
-	s.ofUntaken(f.Untaken)
+	losses.ofUntaken(f.Untaken)
+	losses.addIf(f.HasArchive, notArchived)
+	s = append(s, losses...)
 	if !f.Recursive {
 		s.add("If it has sub-orchestrations, they stay.")
 	}
@@ -36,10 +39,7 @@ func Purge(f PurgeFacts) history.Preview {
 	if f.Incomplete {
 		s.add("The preview has not counted all sub-orchestrations. The others that have ended are deleted, too.")
 	}
-	if f.HasArchive {
-		s.add(notArchived)
-	}
-	return history.Preview{Consequences: s, Incomplete: f.Incomplete}
+	return history.Preview{Consequences: s, Losses: losses, Incomplete: f.Incomplete}
 }
 
 // ofUntaken counts the events that are deleted with a run.

@@ -274,8 +274,8 @@ the schedule (2026-12-24T08:00), or a time in any zone (2026-12-24T08:00:00Z).`,
 		switch {
 		case times == 0 && !again:
 			p.Note("times that have run are left out, even if they failed; --again runs them too")
-		case times > 0 && v.Status == schedule.Paused:
-			p.Note(`the schedule is paused, so these times wait for "%s"`, p.Hint(c, "schedule resume", name))
+		case times > 0 && v.BackfillDelay() != "":
+			p.Note("%s: %s", v.BackfillDelay(), p.Hint(c, "schedule resume", name))
 		}
 		return p.PrintCounts(t.Output, map[string]int64{"times": times})
 	})

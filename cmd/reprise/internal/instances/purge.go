@@ -63,28 +63,21 @@ removes it at once.`,
 			return p.PrintJSON(map[string]int{"purged": purged})
 		}
 		cli.Printf(p.Stdout, "purged %d\n", purged)
-		noteArchive(ctx, p, c)
 		return nil
 	})
 	return cmd
 }
 
-// lossesOf says what a purge of an orchestration deletes that a person should have seen.
-func lossesOf(ctx context.Context, c *client.Client, id history.InstanceID) (all []string) {
+// lossesOf asks the node what a purge of an orchestration deletes that a person should have seen.
+func lossesOf(ctx context.Context, c *client.Client, id history.InstanceID) []string {
 	if id.IsEntity() {
 		return nil
 	}
-	in, err := c.Status(ctx, id)
+	preview, err := c.Preview(ctx, id, client.Change{Action: history.Purge})
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return []string{fmt.Sprintf("it is not known whether it had steps to check: %v", err)}
 	}
-	if len(in.ToCheck) > 0 {
-		all = append(all, "its steps to check are forgotten: "+history.DescribeSteps(in.ToCheck))
-	}
-	if n := history.CountUntakenEvents(in.Untaken); n > 0 {
-		all = append(all, counted(int64(n), "event that its code has not taken is deleted", "events that its code has not taken are deleted"))
-	}
-	return all
+	return preview.Losses
 }
 
 // entityInUse returns the error of a refused purge. Only the preview says who uses the entity.
@@ -98,13 +91,6 @@ func entityInUse(ctx context.Context, c *client.Client, id history.InstanceID) e
 		preview.Refusal = general
 	}
 	return fmt.Errorf("purge %q: %w: the entity is in use\n%s", id, client.ErrRefused, preview.Refusal)
-}
-
-// noteArchive says that a purge writes nothing to the archive, if the task hub has one.
-func noteArchive(ctx context.Context, p *cli.Program, c *client.Client) {
-	if hub, err := c.TaskHub(ctx); err == nil && hub.Settings.Archive != "" {
-		p.Note("purge writes nothing to the archive %s; only retention does", hub.Settings.Archive)
-	}
 }
 
 // purgeOne purges one instance, perhaps with its sub-orchestrations.

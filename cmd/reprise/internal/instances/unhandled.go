@@ -76,7 +76,7 @@ Without an ID, the command asks first. With --until, items stay that have come s
 			if err != nil {
 				return err
 			}
-			count += max(u.More, 1)
+			count += u.Count()
 			if last := len(newest) - 1; last < 0 || newest[last].Entity != u.Entity || newest[last].Kind != u.Kind {
 				newest = append(newest, history.Unhandled{Kind: u.Kind, Entity: u.Entity, Time: u.Time})
 			} else if u.Time.After(newest[last].Time) {
