@@ -64,7 +64,7 @@ type Cut struct {
 	Settings []byte
 }
 
-// Frozen reports whether the settings of the cut say that the cluster stood still; see [Admin.FreezeCluster].
+// Frozen reports whether the settings of the cut say that the cluster stood still; see [Admin.BeginFreeze].
 func (c Cut) Frozen() bool {
 	var s backups.CutSettings
 	return json.Unmarshal(c.Settings, &s) == nil && s.Frozen // a restore reports damaged settings

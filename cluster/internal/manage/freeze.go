@@ -5,9 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/member/control"
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
-	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -15,29 +13,9 @@ import (
 // ErrThawed is the error of a call that waits for a freeze which somebody has ended.
 var ErrThawed = api.Errorf(api.CodeRefused, "somebody has thawed the cluster")
 
-// FreezeCluster brings the cluster to a standstill, and waits for that. The cluster refuses changes with
-// api.ErrFrozen, lets running activities end, and starts none. The freeze goes on if ctx ends first, and lasts
-// until [Admin.ThawCluster]. Errors: [ErrThawed], [rpc.ErrUnavailable].
-func (ad *Admin) FreezeCluster(ctx context.Context) error {
-	version, err := ad.BeginFreeze(ctx)
-	if err != nil {
-		return err
-	}
-	for reason := "no partition has answered"; ; {
-		waitsFor, err := ad.FreezeWaitsFor(ctx, version)
-		if len(waitsFor) == 0 {
-			return err
-		}
-		if ctx.Err() == nil {
-			reason = waitsFor[0]
-		}
-		if !chans.Sleep(ctx, control.FreezePause) {
-			return fmt.Errorf("wait for the freeze: %s: %w", reason, ctx.Err())
-		}
-	}
-}
-
-// BeginFreeze is [Admin.FreezeCluster] without the wait. It returns the version of a layout that has the freeze.
+// BeginFreeze begins to bring the cluster to a standstill, which lasts until [Admin.ThawCluster]. The cluster refuses
+// changes with [api.ErrFrozen], lets running activities end, and starts none. BeginFreeze returns the version of a layout
+// that has the freeze. Error: [rpc.ErrUnavailable].
 func (ad *Admin) BeginFreeze(ctx context.Context) (version uint64, err error) {
 	return ad.setFreeze(ctx, false)
 }

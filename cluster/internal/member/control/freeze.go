@@ -18,8 +18,8 @@ import (
 var methodFreeze = rpc.Declare[freezeRequest, rpc.None]("cluster/freeze", rpc.JSON)
 
 const (
-	// FreezePause is the time between two questions about a freeze.
-	FreezePause = 200 * time.Millisecond
+	// freezePause is the time between two questions about a freeze.
+	freezePause = 200 * time.Millisecond
 	// followTimeout is how long the partitions have for their answers. A client waits longer for its own.
 	followTimeout = 2 * time.Second
 	// maxFreezeWaits is how many reasons for a wait a person gets.
@@ -83,7 +83,7 @@ func (c *Control) CompleteFreezes(ctx context.Context) {
 			if c.System.Leads() && len(c.SpreadFreeze(ctx, l)) == 0 {
 				c.endStage(ctx, l.Freeze)
 			}
-			again = time.After(FreezePause)
+			again = time.After(freezePause)
 		}
 		select {
 		case <-changed:
