@@ -100,16 +100,3 @@ func specOf(r api.ScheduleRequest) *schedule.Spec {
 	spec.Name, spec.From, spec.Until = cmp.Or(spec.Name, r.Schedule), spec.From.UTC(), spec.Until.UTC()
 	return &spec
 }
-
-// bindChange sets the handler of an operation whose answer is empty.
-func bindChange[Request any](h api.Handlers, op api.Op[Request, api.None], do func(context.Context, api.Call, Request) error) {
-	api.Bind(h, op, func(ctx context.Context, c api.Call, r Request) (api.None, error) { return api.None{}, do(ctx, c, r) })
-}
-
-// notNull returns a list that stands as [] in JSON if it is empty.
-func notNull[T any](list []T) []T {
-	if list == nil {
-		return []T{}
-	}
-	return list
-}
