@@ -11,11 +11,11 @@ var (
 		Name: "DescribeCluster", Need: ReaderOfAny,
 		Summary: "Describes the nodes and the partitions, as the node that answers sees them.",
 	})
-	SafeToStop = declare[StopQuery, StopCost](Operation{
+	SafeToStop = declare[SafeToStopParams, StopCost](Operation{
 		Name: "SafeToStop", Need: ReaderOfAny,
 		Summary: "Says what the cluster would lose if some nodes stopped now.",
 	})
-	CreateCluster = declare[CreateClusterRequest, Creation](Operation{
+	CreateCluster = declare[CreateClusterParams, Creation](Operation{
 		Name: "CreateCluster", Need: AdminOfAll, Effect: Changes,
 		Summary: "Creates a cluster of the waiting nodes, unless there is one. Repeat it until the answer has the ID of the cluster.",
 	})
@@ -56,14 +56,14 @@ var (
 		Name: "ReplaceReplicas", Need: AdminOfAll, Effect: Deletes,
 		Summary: "Makes a node with damaged data end, and get new copies from the others at its next start.",
 	})
-	RemoveNode = declare[RemoveNodeRequest, None](Operation{
+	RemoveNode = declare[RemoveNodeParams, None](Operation{
 		Name: "RemoveNode", Need: AdminOfAll, Effect: Deletes,
 		Summary: "Removes a node from the cluster for good. Its certificates stay valid.",
 	})
 
 	// A node waits some seconds for others that do not answer, so revocations are slow.
 
-	RevokeNode = declare[RemoveNodeRequest, Revoked](Operation{
+	RevokeNode = declare[RemoveNodeParams, Revoked](Operation{
 		Name: "RevokeNode", Need: AdminOfAll, Effect: Deletes, Slow: true,
 		Summary: "Removes a node, and makes the cluster refuse all certificates of that name. Repeat it while the answer is pending.",
 	})
@@ -91,8 +91,8 @@ type LayoutVersion struct {
 	Layout uint64 `json:"layout"`
 }
 
-// StopQuery is the request of [SafeToStop]. It has one of its fields.
-type StopQuery struct {
+// SafeToStopParams is the request of [SafeToStop]. It has one of its fields.
+type SafeToStopParams struct {
 	// Nodes stop at the same time.
 	Nodes []string `json:"nodes,omitempty"`
 	// Zone stands for all nodes of that zone.
@@ -115,8 +115,8 @@ type StopCost struct {
 // Reasons returns all reasons not to stop the nodes; none if it is safe.
 func (c StopCost) Reasons() []string { return slices.Concat(c.Partitions, c.Code) }
 
-// CreateClusterRequest is the request of [CreateCluster].
-type CreateClusterRequest struct {
+// CreateClusterParams is the request of [CreateCluster].
+type CreateClusterParams struct {
 	// Nodes is how many nodes must have met. Give the number of all nodes.
 	Nodes int `json:"nodes"`
 }
@@ -148,8 +148,8 @@ type Compacted struct {
 	After  uint64 `json:"after"`
 }
 
-// RemoveNodeRequest is the request of [RemoveNode] and [RevokeNode].
-type RemoveNodeRequest struct {
+// RemoveNodeParams is the request of [RemoveNode] and [RevokeNode].
+type RemoveNodeParams struct {
 	Node string `json:"node"`
 	// Force also removes a node that is alive. It ends when other nodes have its replicas.
 	Force bool `json:"force,omitempty"`

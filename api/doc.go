@@ -6,6 +6,16 @@
 // subject, with the types that only they use. A node binds a handler to each row, and all interfaces follow from that:
 // client.Do in Go, a route of the HTTP API with its OpenAPI description, and a method of [GRPCService].
 //
+// # Requests to leaders
+//
+// A type whose name ends in Params is the request of an operation. Callers send it as JSON. A type whose name ends in
+// Request is what a node then asks of the leader of a partition. Most stand in the files *requests.go, with their answers.
+// Nodes of two releases send them to each other as msgpack, so their fields keep their names.
+//
+// # Errors
+//
+// Each error of a call has a [Code]; see [CodeOf].
+//
 // # Protobuf
 //
 // Protobuf serves the Durable Task protocol, the stream of workers, and the calls that running services make all the time.

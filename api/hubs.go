@@ -16,7 +16,7 @@ var (
 		Name: "ListTaskHubs", Need: ReaderOfAll,
 		Summary: "Lists the task hubs that have orchestrations, or settings of their own.",
 	})
-	SetTaskHub = declare[SetTaskHubRequest, None](Operation{
+	SetTaskHub = declare[SetTaskHubParams, None](Operation{
 		Name: "SetTaskHub", Need: AdminOfAll, Effect: Deletes,
 		Summary: "Changes the settings of a task hub. A shorter retention purges older instances at once.",
 	})
@@ -29,7 +29,7 @@ var (
 		Name: "ListReleases", Need: Reader, Slow: true,
 		Summary: "Describes the releases of the Go workers of a task hub, and its canary.",
 	})
-	SetCanary = declare[CanaryRequest, None](Operation{
+	SetCanary = declare[CanaryParams, None](Operation{
 		Name: "SetCanary", Need: Operator, Effect: Changes,
 		Summary: "Gives a release of the Go workers a share of the new runs, or changes that share.",
 	})
@@ -87,8 +87,8 @@ type TaskHubName struct {
 	TaskHub history.TaskHub `json:"taskHub"`
 }
 
-// SetTaskHubRequest is the request of [SetTaskHub]. It has either TaskHub or Others, and either Settings or Reset.
-type SetTaskHubRequest struct {
+// SetTaskHubParams is the request of [SetTaskHub]. It has either TaskHub or Others, and either Settings or Reset.
+type SetTaskHubParams struct {
 	TaskHub history.TaskHub `json:"taskHub,omitempty"`
 	// Others stands for all task hubs without settings of their own.
 	Others bool `json:"others,omitempty"`
@@ -104,8 +104,8 @@ type SetTaskHubRequest struct {
 	KeepLess bool `json:"keepLess,omitempty"`
 }
 
-// CanaryRequest is the request of [SetCanary].
-type CanaryRequest struct {
+// CanaryParams is the request of [SetCanary].
+type CanaryParams struct {
 	// Release names the release, as a list of workers does. Its workers need not be connected yet.
 	Release string `json:"release"`
 	// Percent is its share of the new runs, from 0 to 100.

@@ -20,7 +20,7 @@ func TestSettingsOfATaskHubCanBeSentBack(t *testing.T) {
 }
 
 func TestRequestsThatNeedLess(t *testing.T) {
-	if BackfillSchedule.NeedFor(BackfillRequest{}) != Operator || BackfillSchedule.NeedFor(BackfillRequest{DryRun: true}) != Reader {
+	if BackfillSchedule.NeedFor(BackfillParams{}) != Operator || BackfillSchedule.NeedFor(BackfillParams{DryRun: true}) != Reader {
 		t.Error("only the dry run of a backfill is for readers")
 	}
 	if DeclareQueue.NeedFor(QueueDeclaration{}) != Worker || !DeclareQueue.NeedFor(QueueDeclaration{Again: true}).Follows {

@@ -64,8 +64,8 @@ func TestSomeRequestsAlsoTakeEntities(t *testing.T) {
 
 func TestOutcomesStayOutOfTheAuditLog(t *testing.T) {
 	terminate := TerminateParams{ID: "i", Reason: Reason(`"secret"`)}
-	templated := ScheduleRequest{Spec: schedule.Spec{Target: schedule.Target{Template: `{"key":"secret"}`}}}
-	if got := WithoutPayloads(templated); !reflect.DeepEqual(got, ScheduleRequest{}) {
+	templated := ScheduleParams{Spec: schedule.Spec{Target: schedule.Target{Template: `{"key":"secret"}`}}}
+	if got := WithoutPayloads(templated); !reflect.DeepEqual(got, ScheduleParams{}) {
 		t.Errorf("without payloads, the schedule is %+v", got)
 	}
 	for _, request := range []any{terminate, templated, ResolveParams{Failure: &history.Failure{Message: "secret"}}} {

@@ -9,7 +9,7 @@ import (
 
 // The operations on schedules.
 var (
-	ListSchedules = declare[SchedulesQuery, ScheduleList](Operation{
+	ListSchedules = declare[ScheduleListParams, ScheduleList](Operation{
 		Name: "ListSchedules", Need: Reader,
 		Summary: "Lists a page of the schedules of a task hub, in no useful order.",
 	})
@@ -17,11 +17,11 @@ var (
 		Name: "GetSchedule", Need: Reader,
 		Summary: "Describes a schedule with its next times, its last runs, and warnings about its times.",
 	})
-	CreateSchedule = declare[ScheduleRequest, None](Operation{
+	CreateSchedule = declare[ScheduleParams, None](Operation{
 		Name: "CreateSchedule", Need: Operator, Effect: Changes,
 		Summary: "Creates a schedule, unless one has its name.",
 	})
-	ReplaceSchedule = declare[ScheduleRequest, None](Operation{
+	ReplaceSchedule = declare[ScheduleParams, None](Operation{
 		Name: "ReplaceSchedule", Need: Operator, Effect: Changes,
 		Summary: "Gives a schedule new settings for its later times, or creates it. It then stops following the code that declares it.",
 	})
@@ -33,7 +33,7 @@ var (
 		Name: "ResetSchedule", Need: Operator, Effect: Changes,
 		Summary: "Lets a schedule follow the code that declares it again.",
 	})
-	PauseSchedule = declare[PauseScheduleRequest, None](Operation{
+	PauseSchedule = declare[PauseScheduleParams, None](Operation{
 		Name: "PauseSchedule", Need: Operator, Effect: Changes,
 		Summary: "Stops a schedule until it is resumed. What it has started runs on.",
 	})
@@ -45,7 +45,7 @@ var (
 		Name: "TriggerSchedule", Need: Operator, Effect: Changes,
 		Summary: "Runs a schedule now, unless it must not overlap the run before.",
 	})
-	BackfillSchedule = declare[BackfillRequest, Backfilled](Operation{
+	BackfillSchedule = declare[BackfillParams, Backfilled](Operation{
 		Name: "BackfillSchedule", Need: Operator, Effect: Changes,
 		Summary: "Runs a schedule for the past times of a period, one after the other.",
 	})
@@ -55,8 +55,8 @@ var (
 	})
 )
 
-// SchedulesQuery is the request of [ListSchedules].
-type SchedulesQuery struct {
+// ScheduleListParams is the request of [ListSchedules].
+type ScheduleListParams struct {
 	// Cursor is that of the page before. Empty: the first page.
 	Cursor string `json:"cursor,omitempty"`
 	// Limit bounds the page. A page has at most 100 schedules, which is also what 0 means.
@@ -75,8 +75,8 @@ type ScheduleName struct {
 	Schedule string `json:"schedule"`
 }
 
-// ScheduleRequest gives a schedule its settings.
-type ScheduleRequest struct {
+// ScheduleParams gives a schedule its settings.
+type ScheduleParams struct {
 	Schedule string `json:"schedule"`
 	// Spec may leave its name out.
 	Spec schedule.Spec `json:"spec"`
@@ -84,7 +84,7 @@ type ScheduleRequest struct {
 
 // ScheduleDeclaration is the request of [DeclareSchedule].
 type ScheduleDeclaration struct {
-	ScheduleRequest
+	ScheduleParams
 	// Release names the release of the code, as a list of workers does.
 	Release string `json:"release"`
 }
@@ -95,8 +95,8 @@ type DeclaredSchedule struct {
 	Changed bool `json:"changed,omitempty"`
 }
 
-// PauseScheduleRequest is the request of [PauseSchedule].
-type PauseScheduleRequest struct {
+// PauseScheduleParams is the request of [PauseSchedule].
+type PauseScheduleParams struct {
 	Schedule string `json:"schedule"`
 	// Reason is for people.
 	Reason string `json:"reason,omitempty"`
@@ -108,8 +108,8 @@ type Triggered struct {
 	Instance history.InstanceID `json:"instanceId,omitempty"`
 }
 
-// BackfillRequest is the request of [BackfillSchedule].
-type BackfillRequest struct {
+// BackfillParams is the request of [BackfillSchedule].
+type BackfillParams struct {
 	Schedule string `json:"schedule"`
 	// From and To are the first and the last moment of the period.
 	From time.Time `json:"from"`
@@ -123,7 +123,7 @@ type BackfillRequest struct {
 }
 
 // Need lets a reader count.
-func (r BackfillRequest) Need() Need {
+func (r BackfillParams) Need() Need {
 	if r.DryRun {
 		return Reader
 	}

@@ -28,12 +28,12 @@ func (c *Client) SafeToStop(ctx context.Context, node string) (StopCost, error) 
 
 // SafeToStopNodes is [Client.SafeToStop] for nodes that stop at the same time. Error: [ErrNoNode].
 func (c *Client) SafeToStopNodes(ctx context.Context, nodes ...string) (StopCost, error) {
-	return Do(ctx, c, api.SafeToStop, api.StopQuery{Nodes: nodes})
+	return Do(ctx, c, api.SafeToStop, api.SafeToStopParams{Nodes: nodes})
 }
 
 // SafeToStopZone is [Client.SafeToStop] for all nodes of a zone. Error: [ErrNoNode] if the zone has none.
 func (c *Client) SafeToStopZone(ctx context.Context, zone string) (StopCost, error) {
-	return Do(ctx, c, api.SafeToStop, api.StopQuery{Zone: zone})
+	return Do(ctx, c, api.SafeToStop, api.SafeToStopParams{Zone: zone})
 }
 
 // RemoveNode removes a node from the cluster for good. It returns when that is committed; the
@@ -43,7 +43,7 @@ func (c *Client) SafeToStopZone(ctx context.Context, zone string) (StopCost, err
 // A node that is alive is removed only with force. It ends by itself when other nodes have its
 // replicas. Errors: [ErrNoNode], and [ErrRefused] with the reason.
 func (c *Client) RemoveNode(ctx context.Context, name string, force bool) error {
-	_, err := Do(ctx, c, api.RemoveNode, api.RemoveNodeRequest{Node: name, Force: force})
+	_, err := Do(ctx, c, api.RemoveNode, api.RemoveNodeParams{Node: name, Force: force})
 	return err
 }
 

@@ -22,7 +22,7 @@ const createPause = 100 * time.Millisecond
 func (c *Client) CreateCluster(ctx context.Context, nodes int, waiting func(reason string)) (done Creation, _ error) {
 	_, limited := ctx.Deadline()
 	for last := ""; ; {
-		now, err := Do(ctx, c, api.CreateCluster, api.CreateClusterRequest{Nodes: nodes})
+		now, err := Do(ctx, c, api.CreateCluster, api.CreateClusterParams{Nodes: nodes})
 		done = Creation{ClusterID: now.ClusterID, Created: done.Created || now.Created}
 		reason := now.WaitsFor
 		switch {

@@ -25,7 +25,7 @@ func (c *Client) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 // The empty name stands for all task hubs without settings of their own. A new archive needs EncryptTo or PlainArchive.
 // Error: [ErrInvalid].
 func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error {
-	_, err := Do(ctx, c, api.SetTaskHub, api.SetTaskHubRequest{
+	_, err := Do(ctx, c, api.SetTaskHub, api.SetTaskHubParams{
 		TaskHub: name, Others: name == "", Settings: (*api.HubSettings)(settings), Fields: fields,
 		PlainArchive: settings != nil && settings.PlainArchive, Reset: settings == nil, KeepLess: true,
 	})
@@ -47,7 +47,7 @@ func (c *Client) Releases(ctx context.Context) (history.Releases, error) {
 // SetCanary gives a release of the Go workers a share of the new runs of the task hub, or changes that share. Its
 // workers need not be connected yet. Errors: [ErrInvalid]; [ErrRefused] as for [Client.EndCanary], if it replaces another.
 func (c *Client) SetCanary(ctx context.Context, canary history.Canary) error {
-	_, err := Do(ctx, c, api.SetCanary, api.CanaryRequest{Release: canary.Release, Percent: canary.Percent, AutoStop: canary.AutoStop})
+	_, err := Do(ctx, c, api.SetCanary, api.CanaryParams{Release: canary.Release, Percent: canary.Percent, AutoStop: canary.AutoStop})
 	return err
 }
 

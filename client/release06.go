@@ -42,7 +42,7 @@ func init() {
 	inRelease06(api.DescribeCluster, reprisev1.RepriseService_DescribeCluster_FullMethodName,
 		empty[api.None, reprisev1.DescribeClusterRequest], wire.Cluster)
 	inRelease06(api.SafeToStop, reprisev1.RepriseService_SafeToStop_FullMethodName,
-		func(q api.StopQuery) *reprisev1.SafeToStopRequest {
+		func(q api.SafeToStopParams) *reprisev1.SafeToStopRequest {
 			return &reprisev1.SafeToStopRequest{Nodes: q.Nodes, Zone: q.Zone}
 		},
 		func(m *reprisev1.SafeToStopResponse) api.StopCost {
@@ -56,7 +56,7 @@ func init() {
 			return api.Upgraded{FormatLevel: int(m.FormatLevel)}
 		})
 	inRelease06(api.CreateCluster, reprisev1.CreateService_CreateCluster_FullMethodName,
-		func(r api.CreateClusterRequest) *reprisev1.CreateClusterRequest {
+		func(r api.CreateClusterParams) *reprisev1.CreateClusterRequest {
 			return &reprisev1.CreateClusterRequest{Nodes: int32(min(max(r.Nodes, 0), math.MaxInt32))}
 		},
 		func(m *reprisev1.CreateClusterResponse) api.Creation {
@@ -69,7 +69,7 @@ func init() {
 		},
 		nothing[reprisev1.DeclareQueueResponse, api.DeclaredQueue])
 	inRelease06(api.CreateSchedule, reprisev1.ScheduleService_CreateSchedule_FullMethodName,
-		func(r api.ScheduleRequest) *reprisev1.CreateScheduleRequest {
+		func(r api.ScheduleParams) *reprisev1.CreateScheduleRequest {
 			return &reprisev1.CreateScheduleRequest{Spec: wire.FromScheduleSpec(r.Spec)}
 		},
 		nothing[reprisev1.CreateScheduleResponse, api.None])
@@ -79,7 +79,7 @@ func init() {
 		},
 		wire.Schedule)
 	inRelease06(api.ListSchedules, reprisev1.ScheduleService_ListSchedules_FullMethodName,
-		func(q api.SchedulesQuery) *reprisev1.ListSchedulesRequest {
+		func(q api.ScheduleListParams) *reprisev1.ListSchedulesRequest {
 			return &reprisev1.ListSchedulesRequest{Cursor: q.Cursor, Limit: int32(min(max(q.Limit, 0), math.MaxInt32))}
 		},
 		func(m *reprisev1.ListSchedulesResponse) api.ScheduleList {

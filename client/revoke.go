@@ -18,7 +18,7 @@ const revokePause = 2 * time.Second
 // untold are the nodes that could not be reached. They learn of the change when they meet another node.
 func (c *Client) RevokeNode(ctx context.Context, name string, force bool) (untold []string, err error) {
 	for removed := false; ; removed = true {
-		done, err := Do(ctx, c, api.RevokeNode, api.RemoveNodeRequest{Node: name, Force: force})
+		done, err := Do(ctx, c, api.RevokeNode, api.RemoveNodeParams{Node: name, Force: force})
 		if err != nil && removed {
 			err = fmt.Errorf("%w; it is removed, but its certificates may still be valid, so repeat this", err)
 		}

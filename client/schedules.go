@@ -102,7 +102,7 @@ func (c *Client) rememberedRun(ctx context.Context, name, orchestrator string) (
 // Create creates a schedule. The error is [ErrExists] if one has the name, and [ErrInvalid] if something is
 // wrong with the new one. The text says what.
 func (s *Schedules) Create(ctx context.Context, spec schedule.Spec) error {
-	_, err := Do(ctx, s.client, api.CreateSchedule, api.ScheduleRequest{Schedule: spec.Name, Spec: spec})
+	_, err := Do(ctx, s.client, api.CreateSchedule, api.ScheduleParams{Schedule: spec.Name, Spec: spec})
 	return err
 }
 
@@ -110,7 +110,7 @@ func (s *Schedules) Create(ctx context.Context, spec schedule.Spec) error {
 // it is paused. If there is no schedule with the name, Replace creates one. A schedule that code declares then
 // stops following that code; see [Schedules.Reset].
 func (s *Schedules) Replace(ctx context.Context, spec schedule.Spec) error {
-	_, err := Do(ctx, s.client, api.ReplaceSchedule, api.ScheduleRequest{Schedule: spec.Name, Spec: spec})
+	_, err := Do(ctx, s.client, api.ReplaceSchedule, api.ScheduleParams{Schedule: spec.Name, Spec: spec})
 	return err
 }
 
@@ -150,13 +150,13 @@ func (s *Schedules) List(ctx context.Context) iter.Seq2[schedule.View, error] {
 // Page returns a page of the schedules, in no useful order. cursor is next of the page before, or empty; next is
 // empty after the last page. A page has at most 100, which is also what limit 0 means.
 func (s *Schedules) Page(ctx context.Context, cursor string, limit int) (views []schedule.View, next string, err error) {
-	page, err := Do(ctx, s.client, api.ListSchedules, api.SchedulesQuery{Cursor: cursor, Limit: limit})
+	page, err := Do(ctx, s.client, api.ListSchedules, api.ScheduleListParams{Cursor: cursor, Limit: limit})
 	return page.Schedules, page.Cursor, err
 }
 
 // Pause stops a schedule until [Schedules.Resume]. What it has started runs on. The reason is for people.
 func (s *Schedules) Pause(ctx context.Context, name, reason string) error {
-	_, err := Do(ctx, s.client, api.PauseSchedule, api.PauseScheduleRequest{Schedule: name, Reason: reason})
+	_, err := Do(ctx, s.client, api.PauseSchedule, api.PauseScheduleParams{Schedule: name, Reason: reason})
 	return err
 }
 
@@ -175,18 +175,18 @@ func (s *Schedules) Trigger(ctx context.Context, name string) (history.InstanceI
 }
 
 // BackfillOption configures [Schedules.Backfill].
-type BackfillOption func(*api.BackfillRequest)
+type BackfillOption func(*api.BackfillParams)
 
 // RunAgain makes a backfill also run times that have run before.
-func RunAgain() BackfillOption { return func(r *api.BackfillRequest) { r.Again = true } }
+func RunAgain() BackfillOption { return func(r *api.BackfillParams) { r.Again = true } }
 
 // OnlyCount makes a backfill only return how many times would run. That needs only the role read.
-func OnlyCount() BackfillOption { return func(r *api.BackfillRequest) { r.DryRun = true } }
+func OnlyCount() BackfillOption { return func(r *api.BackfillParams) { r.DryRun = true } }
 
 // Backfill runs a schedule for the past times in a period that have not run. Both ends belong to the period.
 // It returns how many times will run, one after the other.
 func (s *Schedules) Backfill(ctx context.Context, name string, from, to time.Time, opts ...BackfillOption) (times int64, err error) {
-	request := api.BackfillRequest{Schedule: name, From: from, To: to, AnyNumber: true}
+	request := api.BackfillParams{Schedule: name, From: from, To: to, AnyNumber: true}
 	for _, opt := range opts {
 		opt(&request)
 	}

@@ -23,7 +23,7 @@ func TestScheduleThatDiffersFromItsCode(t *testing.T) {
 		spec := schedule.Spec{Name: "n", Cron: "@daily", Target: schedule.Target{Orchestration: order.Name()}}
 		s.must(s.client.Schedules().Create(s.t.Context(), spec))
 		spec.Cron = "@weekly"
-		_, err := client.Do(s.t.Context(), s.client, api.DeclareSchedule, api.ScheduleDeclaration{ScheduleRequest: api.ScheduleRequest{Schedule: "n", Spec: spec}, Release: "v2"})
+		_, err := client.Do(s.t.Context(), s.client, api.DeclareSchedule, api.ScheduleDeclaration{ScheduleParams: api.ScheduleParams{Schedule: "n", Spec: spec}, Release: "v2"})
 		s.must(err)
 		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "differs from its code")
 		s.expect(s.ask("schedule?hub=shop&name=n", nil), http.StatusOK, "Reset to the code")

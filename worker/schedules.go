@@ -66,7 +66,7 @@ func (w *Worker) hub() declared.Hub {
 		},
 		Declare: func(ctx context.Context, spec schedule.Spec) (bool, error) {
 			done, err := client.Do(ctx, c, api.DeclareSchedule, api.ScheduleDeclaration{
-				ScheduleRequest: api.ScheduleRequest{Schedule: spec.Name, Spec: spec}, Release: w.inner.Release(),
+				ScheduleParams: api.ScheduleParams{Schedule: spec.Name, Spec: spec}, Release: w.inner.Release(),
 			})
 			if errors.Is(err, client.ErrNotSupported) { // a node of release 0.6
 				err = schedules.Create(ctx, spec)

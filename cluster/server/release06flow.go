@@ -26,7 +26,7 @@ func perform[Request, Answer any](ctx context.Context, b Backend, op api.Op[Requ
 
 // SafeToStop is [api.SafeToStop].
 func (s *repriseService) SafeToStop(ctx context.Context, m *reprisev1.SafeToStopRequest) (*reprisev1.SafeToStopResponse, error) {
-	q := api.StopQuery{Nodes: m.GetNodes(), Zone: m.GetZone()}
+	q := api.SafeToStopParams{Nodes: m.GetNodes(), Zone: m.GetZone()}
 	if m.GetNode() != "" {
 		q.Nodes = append(q.Nodes, m.GetNode())
 	}
@@ -50,7 +50,7 @@ type flow06 struct {
 
 // CreateCluster is [api.CreateCluster].
 func (s flow06) CreateCluster(ctx context.Context, m *reprisev1.CreateClusterRequest) (*reprisev1.CreateClusterResponse, error) {
-	c, err := perform(ctx, s.backend, api.CreateCluster, api.CreateClusterRequest{Nodes: int(m.GetNodes())})
+	c, err := perform(ctx, s.backend, api.CreateCluster, api.CreateClusterParams{Nodes: int(m.GetNodes())})
 	return &reprisev1.CreateClusterResponse{ClusterId: c.ClusterID, WaitsFor: c.WaitsFor, Proposed: c.Created}, err
 }
 
@@ -67,7 +67,7 @@ func queueDeclaration06(m *reprisev1.DeclareQueueRequest) api.QueueDeclaration {
 // CreateSchedule is [api.CreateSchedule].
 func (s flow06) CreateSchedule(ctx context.Context, m *reprisev1.CreateScheduleRequest) (*reprisev1.CreateScheduleResponse, error) {
 	spec := wire.ScheduleSpec(m.GetSpec())
-	_, err := perform(ctx, s.backend, api.CreateSchedule, api.ScheduleRequest{Schedule: spec.Name, Spec: spec})
+	_, err := perform(ctx, s.backend, api.CreateSchedule, api.ScheduleParams{Schedule: spec.Name, Spec: spec})
 	return &reprisev1.CreateScheduleResponse{}, err
 }
 
@@ -79,7 +79,7 @@ func (s flow06) GetSchedule(ctx context.Context, m *reprisev1.GetScheduleRequest
 
 // ListSchedules is [api.ListSchedules].
 func (s flow06) ListSchedules(ctx context.Context, m *reprisev1.ListSchedulesRequest) (*reprisev1.ListSchedulesResponse, error) {
-	page, err := perform(ctx, s.backend, api.ListSchedules, api.SchedulesQuery{Cursor: m.GetCursor(), Limit: int(m.GetLimit())})
+	page, err := perform(ctx, s.backend, api.ListSchedules, api.ScheduleListParams{Cursor: m.GetCursor(), Limit: int(m.GetLimit())})
 	answer := &reprisev1.ListSchedulesResponse{Cursor: page.Cursor}
 	for _, v := range page.Schedules {
 		answer.Schedules = append(answer.Schedules, wire.FromSchedule(v))

@@ -17,13 +17,13 @@ import (
 
 func TestCallsOfRelease06ReachTheirOperations(t *testing.T) {
 	h := api.Handlers{}
-	api.Bind(h, api.CreateSchedule, func(_ context.Context, c api.Call, r api.ScheduleRequest) (api.None, error) {
+	api.Bind(h, api.CreateSchedule, func(_ context.Context, c api.Call, r api.ScheduleParams) (api.None, error) {
 		if c.Hub != "orders" || c.Identity.ID != "r1" || r.Schedule != "hourly" || r.Spec.Cron != "@hourly" {
 			t.Errorf("the handler got %+v and %+v", c, r)
 		}
 		return api.None{}, api.ErrExists
 	})
-	api.Bind(h, api.SafeToStop, func(_ context.Context, _ api.Call, q api.StopQuery) (api.StopCost, error) {
+	api.Bind(h, api.SafeToStop, func(_ context.Context, _ api.Call, q api.SafeToStopParams) (api.StopCost, error) {
 		return api.StopCost{Code: q.Nodes}, nil
 	})
 	_, conn := dial(t, withHandlers{&fake{}, h})

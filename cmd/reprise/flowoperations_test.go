@@ -24,7 +24,7 @@ func bindDescription(h api.Handlers, describe func(context.Context) (api.Cluster
 // bindAdmin sets the handlers for the cluster, its task hubs and their schedules.
 func (b *backend) bindAdmin(h api.Handlers) {
 	bindDescription(h, b.Describe)
-	answers(h, api.SafeToStop, func(q api.StopQuery) (api.StopCost, error) {
+	answers(h, api.SafeToStop, func(q api.SafeToStopParams) (api.StopCost, error) {
 		cost, err := stopCost(q)
 		cost.Partitions, cost.Code = append([]string{}, cost.Partitions...), append([]string{}, cost.Code...) // as a node does
 		return cost, err
@@ -44,8 +44,8 @@ func (b *scheduleBackend) bindSchedules(h api.Handlers) {
 		_, err := b.change(name, c)
 		return api.None{}, err
 	}
-	for op, action := range map[api.Op[api.ScheduleRequest, api.None]]schedule.Action{api.CreateSchedule: schedule.Create, api.ReplaceSchedule: schedule.Replace} {
-		answers(h, op, func(r api.ScheduleRequest) (api.None, error) {
+	for op, action := range map[api.Op[api.ScheduleParams, api.None]]schedule.Action{api.CreateSchedule: schedule.Create, api.ReplaceSchedule: schedule.Replace} {
+		answers(h, op, func(r api.ScheduleParams) (api.None, error) {
 			return plain(r.Schedule, schedule.Command{Action: action, Spec: &r.Spec})
 		})
 	}
@@ -54,14 +54,14 @@ func (b *scheduleBackend) bindSchedules(h api.Handlers) {
 	} {
 		answers(h, op, func(r api.ScheduleName) (api.None, error) { return plain(r.Schedule, schedule.Command{Action: action}) })
 	}
-	answers(h, api.PauseSchedule, func(r api.PauseScheduleRequest) (api.None, error) {
+	answers(h, api.PauseSchedule, func(r api.PauseScheduleParams) (api.None, error) {
 		return plain(r.Schedule, schedule.Command{Action: schedule.Pause, Reason: r.Reason})
 	})
 	answers(h, api.TriggerSchedule, func(r api.ScheduleName) (api.Triggered, error) {
 		a, err := b.change(r.Schedule, schedule.Command{Action: schedule.Trigger})
 		return api.Triggered{Instance: a.Instance}, err
 	})
-	answers(h, api.BackfillSchedule, func(r api.BackfillRequest) (api.Backfilled, error) {
+	answers(h, api.BackfillSchedule, func(r api.BackfillParams) (api.Backfilled, error) {
 		a, err := b.change(r.Schedule, schedule.Command{Action: schedule.Backfill, From: r.From.UTC(), To: r.To.UTC(), Again: r.Again, DryRun: r.DryRun})
 		return api.Backfilled{Times: a.Times}, err
 	})

@@ -24,8 +24,8 @@ func remove(name string, force bool) error {
 }
 
 func bindRemoval(h api.Handlers) {
-	answers(h, api.RemoveNode, func(r api.RemoveNodeRequest) (api.None, error) { return api.None{}, remove(r.Node, r.Force) })
-	answers(h, api.RevokeNode, func(r api.RemoveNodeRequest) (api.Revoked, error) { return api.Revoked{}, remove(r.Node, r.Force) })
+	answers(h, api.RemoveNode, func(r api.RemoveNodeParams) (api.None, error) { return api.None{}, remove(r.Node, r.Force) })
+	answers(h, api.RevokeNode, func(r api.RemoveNodeParams) (api.Revoked, error) { return api.Revoked{}, remove(r.Node, r.Force) })
 	answers(h, api.ListRevocations, func(api.None) (api.RevocationList, error) {
 		return api.RevocationList{Revocations: []api.Revocation{{Node: "n2", Time: time.Unix(1, 0).UTC()}}}, nil
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 )
 
-func stopCost(q api.StopQuery) (api.StopCost, error) {
+func stopCost(q api.SafeToStopParams) (api.StopCost, error) {
 	switch {
 	case q.Zone != "":
 		return api.StopCost{Partitions: []string{"group 1 needs zone " + q.Zone}}, nil

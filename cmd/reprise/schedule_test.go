@@ -60,7 +60,7 @@ func (b *scheduleBackend) schedule(r api.ScheduleName) (schedule.View, error) {
 	return v, nil
 }
 
-func (b *scheduleBackend) schedules(api.SchedulesQuery) (api.ScheduleList, error) {
+func (b *scheduleBackend) schedules(api.ScheduleListParams) (api.ScheduleList, error) {
 	return api.ScheduleList{Schedules: []schedule.View{{Spec: schedule.Spec{Name: "weekly"}, Warnings: []string{"its days have changed"}}, shownSchedule()}}, nil
 }
 

@@ -313,7 +313,7 @@ func (hs *Hubs) checkPlainArchive(ctx context.Context, name history.TaskHub, nex
 }
 
 // checkLosses refuses a change after which a task hub keeps less, unless its caller has chosen that.
-func (hs *Hubs) checkLosses(ctx context.Context, r api.SetTaskHubRequest) (err error) {
+func (hs *Hubs) checkLosses(ctx context.Context, r api.SetTaskHubParams) (err error) {
 	if r.KeepLess {
 		return nil
 	}

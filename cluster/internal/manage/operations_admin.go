@@ -21,7 +21,7 @@ func (m *Rooms) bindHubs(h api.Handlers) {
 		all, err := m.Hubs.TaskHubs(ctx)
 		return api.TaskHubList{TaskHubs: all}, err
 	})
-	bindChange(h, api.SetTaskHub, func(ctx context.Context, _ api.Call, r api.SetTaskHubRequest) error {
+	bindChange(h, api.SetTaskHub, func(ctx context.Context, _ api.Call, r api.SetTaskHubParams) error {
 		switch {
 		case r.Others == (r.TaskHub != ""):
 			return fmt.Errorf("%w: give either taskHub or others", api.ErrInvalid)
@@ -49,7 +49,7 @@ func (m *Rooms) bindReleases(h api.Handlers) {
 		r.All = notNull(r.All)
 		return r, err
 	})
-	bindChange(h, api.SetCanary, func(ctx context.Context, c api.Call, r api.CanaryRequest) error {
+	bindChange(h, api.SetCanary, func(ctx context.Context, c api.Call, r api.CanaryParams) error {
 		canary := history.Canary{Release: r.Release, Percent: r.Percent, AutoStop: r.AutoStop}
 		if err := canary.Check(); err != nil { // the zero value would end the canary
 			return fmt.Errorf("%w: %w", api.ErrInvalid, err)
@@ -78,7 +78,7 @@ func (m *Rooms) bindCluster(h api.Handlers) {
 		d, err := m.Admin.Describe(ctx)
 		return d.WithLosses(), err
 	})
-	api.Bind(h, api.SafeToStop, func(ctx context.Context, _ api.Call, q api.StopQuery) (cost api.StopCost, err error) {
+	api.Bind(h, api.SafeToStop, func(ctx context.Context, _ api.Call, q api.SafeToStopParams) (cost api.StopCost, err error) {
 		switch {
 		case q.Zone == "":
 			cost, err = m.Admin.SafeToStopNodes(ctx, q.Nodes...)
@@ -90,7 +90,7 @@ func (m *Rooms) bindCluster(h api.Handlers) {
 		cost.Partitions, cost.Code = notNull(cost.Partitions), notNull(cost.Code)
 		return cost, err
 	})
-	api.Bind(h, api.CreateCluster, func(ctx context.Context, _ api.Call, r api.CreateClusterRequest) (api.Creation, error) {
+	api.Bind(h, api.CreateCluster, func(ctx context.Context, _ api.Call, r api.CreateClusterParams) (api.Creation, error) {
 		ctx, cancel := context.WithTimeout(ctx, createWait)
 		defer cancel()
 		c, err := m.Admin.CreateCluster(ctx, r.Nodes)
@@ -132,13 +132,13 @@ func (m *Rooms) bindNodes(h api.Handlers) {
 	bindChange(h, api.ReplaceReplicas, func(ctx context.Context, _ api.Call, r api.NodeName) error {
 		return m.Admin.ReplaceReplicas(ctx, r.Node)
 	})
-	bindChange(h, api.RemoveNode, func(ctx context.Context, _ api.Call, r api.RemoveNodeRequest) error {
+	bindChange(h, api.RemoveNode, func(ctx context.Context, _ api.Call, r api.RemoveNodeParams) error {
 		return m.Admin.RemoveNode(ctx, r.Node, r.Force)
 	})
 }
 
 func (m *Rooms) bindRevocations(h api.Handlers) {
-	api.Bind(h, api.RevokeNode, func(ctx context.Context, _ api.Call, r api.RemoveNodeRequest) (done api.Revoked, err error) {
+	api.Bind(h, api.RevokeNode, func(ctx context.Context, _ api.Call, r api.RemoveNodeParams) (done api.Revoked, err error) {
 		done.Untold, done.Pending, err = m.Admin.RevokeNode(ctx, r.Node, r.Force)
 		return done, err
 	})

@@ -36,7 +36,7 @@ func (m *Rooms) bindQueues(h api.Handlers) {
 const maxSchedulesPerPage = 100
 
 func (m *Rooms) bindSchedules(h api.Handlers) {
-	api.Bind(h, api.ListSchedules, func(ctx context.Context, c api.Call, q api.SchedulesQuery) (list api.ScheduleList, err error) {
+	api.Bind(h, api.ListSchedules, func(ctx context.Context, c api.Call, q api.ScheduleListParams) (list api.ScheduleList, err error) {
 		if q.Limit <= 0 || q.Limit > maxSchedulesPerPage {
 			q.Limit = maxSchedulesPerPage
 		}
@@ -50,10 +50,10 @@ func (m *Rooms) bindSchedules(h api.Handlers) {
 	change := func(ctx context.Context, c api.Call, name string, command schedule.Command) (schedule.Answer, error) {
 		return m.Flow.ChangeSchedule(ctx, c.Hub, name, command, c.Identity)
 	}
-	for op, action := range map[api.Op[api.ScheduleRequest, api.None]]schedule.Action{
+	for op, action := range map[api.Op[api.ScheduleParams, api.None]]schedule.Action{
 		api.CreateSchedule: schedule.Create, api.ReplaceSchedule: schedule.Replace,
 	} {
-		bindChange(h, op, func(ctx context.Context, c api.Call, r api.ScheduleRequest) error {
+		bindChange(h, op, func(ctx context.Context, c api.Call, r api.ScheduleParams) error {
 			_, err := change(ctx, c, r.Schedule, schedule.Command{Action: action, Spec: specOf(r)})
 			return err
 		})
@@ -66,19 +66,19 @@ func (m *Rooms) bindSchedules(h api.Handlers) {
 			return err
 		})
 	}
-	bindChange(h, api.PauseSchedule, func(ctx context.Context, c api.Call, r api.PauseScheduleRequest) error {
+	bindChange(h, api.PauseSchedule, func(ctx context.Context, c api.Call, r api.PauseScheduleParams) error {
 		_, err := change(ctx, c, r.Schedule, schedule.Command{Action: schedule.Pause, Reason: r.Reason})
 		return err
 	})
 	api.Bind(h, api.DeclareSchedule, func(ctx context.Context, c api.Call, r api.ScheduleDeclaration) (api.DeclaredSchedule, error) {
-		a, err := change(ctx, c, r.Schedule, schedule.Command{Action: schedule.Declare, Spec: specOf(r.ScheduleRequest), Release: r.Release})
+		a, err := change(ctx, c, r.Schedule, schedule.Command{Action: schedule.Declare, Spec: specOf(r.ScheduleParams), Release: r.Release})
 		return api.DeclaredSchedule{Changed: a.Changed}, err
 	})
 	api.Bind(h, api.TriggerSchedule, func(ctx context.Context, c api.Call, r api.ScheduleName) (api.Triggered, error) {
 		a, err := change(ctx, c, r.Schedule, schedule.Command{Action: schedule.Trigger})
 		return api.Triggered{Instance: a.Instance}, err
 	})
-	api.Bind(h, api.BackfillSchedule, func(ctx context.Context, c api.Call, r api.BackfillRequest) (api.Backfilled, error) {
+	api.Bind(h, api.BackfillSchedule, func(ctx context.Context, c api.Call, r api.BackfillParams) (api.Backfilled, error) {
 		backfill := func(dryRun bool) (api.Backfilled, error) {
 			a, err := change(ctx, c, r.Schedule, schedule.Command{Action: schedule.Backfill, From: r.From.UTC(), To: r.To.UTC(), Again: r.Again, DryRun: dryRun})
 			return api.Backfilled{Times: a.Times}, err
@@ -95,7 +95,7 @@ func (m *Rooms) bindSchedules(h api.Handlers) {
 }
 
 // specOf returns the settings that a request gives a schedule.
-func specOf(r api.ScheduleRequest) *schedule.Spec {
+func specOf(r api.ScheduleParams) *schedule.Spec {
 	spec := r.Spec.Settings()
 	spec.Name, spec.From, spec.Until = cmp.Or(spec.Name, r.Schedule), spec.From.UTC(), spec.Until.UTC()
 	return &spec
