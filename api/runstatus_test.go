@@ -77,3 +77,13 @@ func TestOutcomesStayOutOfTheAuditLog(t *testing.T) {
 		t.Error("a reason is no payload, and needs no key")
 	}
 }
+
+func TestTypoInTheTargetOfAScheduleIsRefused(t *testing.T) {
+	for _, op := range []*Operation{CreateSchedule.Operation, DeclareSchedule.Operation} {
+		for field, want := range map[string]error{"input": nil, "inputs": ErrInvalid} {
+			if _, err := op.DecodeRequest([]byte(`{"spec":{"target":{"orchestration":"o","` + field + `":[1]}}}`)); !errors.Is(err, want) {
+				t.Errorf("%s with %s: %v", op.Name, field, err)
+			}
+		}
+	}
+}
