@@ -35,11 +35,13 @@ func (p TaskParams) TaskID() int32 {
 	return *p.Task
 }
 
-// ResolveParams is the request of [ResolveActivity] and [PreviewResolve].
+// ResolveParams is the request of [ResolveActivity] and [PreviewResolve]. It has one of Result, NoResult and Failure.
 type ResolveParams struct {
 	TaskParams
 	// Result is what the activity returns.
 	Result Value `json:"result,omitzero"`
+	// NoResult lets it succeed without a value.
+	NoResult bool `json:"noResult,omitempty"`
 	// Failure lets it fail instead, without another attempt.
 	Failure *history.Failure `json:"failure,omitempty"`
 }

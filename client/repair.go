@@ -50,7 +50,7 @@ func ResolveFailed(ctx context.Context, c *Client, id history.InstanceID, task i
 
 // Resolve is like the function [Resolve], with an encoded result.
 func (c *Client) Resolve(ctx context.Context, id history.InstanceID, task int32, result history.Payload) error {
-	_, err := Do(ctx, c, api.ResolveActivity, api.ResolveParams{TaskParams: api.TaskParams{ID: id, Task: &task}, Result: api.Value(result)})
+	_, err := Do(ctx, c, api.ResolveActivity, api.ResolveParams{TaskParams: api.TaskParams{ID: id, Task: &task}, Result: api.Value(result), NoResult: result == nil})
 	return err
 }
 

@@ -30,7 +30,7 @@ func TestNodeGuardsAndPreviews(t *testing.T) {
 		if p, err := client.Do(ctx, c, api.PreviewResolve, outcome); err != nil || p.Refusal != "" || !strings.Contains(fmt.Sprint(p.Consequences), `"till.charge"`) {
 			t.Errorf("the dry run of a resolve: %+v, %v", p, err)
 		}
-		if p, err := client.Do(ctx, c, api.PreviewResolve, api.ResolveParams{TaskParams: api.TaskParams{ID: "@no@body"}}); err != nil || p.Refusal == "" {
+		if p, err := client.Do(ctx, c, api.PreviewResolve, api.ResolveParams{TaskParams: api.TaskParams{ID: "@no@body"}, NoResult: true}); err != nil || p.Refusal == "" {
 			t.Errorf("the dry run for an entity that is not held: %+v, %v", p, err)
 		}
 

@@ -126,8 +126,8 @@ func pendingActivity(c api.Call, p api.TaskParams) (a api.PendingActivity, err e
 }
 
 func resolveRequest(c api.Call, p api.ResolveParams) (req api.ResolveRequest, err error) {
-	if p.Failure != nil && p.Result != nil {
-		return req, fmt.Errorf("%w: give a result or a failure, not both", api.ErrInvalid)
+	if succeeds := p.Result != nil || p.NoResult; succeeds == (p.Failure != nil) || p.Result != nil && p.NoResult {
+		return req, fmt.Errorf("%w: give one of result, noResult and failure", api.ErrInvalid)
 	}
 	req = api.ResolveRequest{Result: history.Payload(p.Result), Failure: p.Failure, Identity: c.Identity}
 	req.Activity, err = pendingActivity(c, p.TaskParams)

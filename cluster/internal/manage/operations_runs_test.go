@@ -92,6 +92,8 @@ func TestResolveRequest(t *testing.T) {
 			Activity: of(history.NoID), Failure: &history.Failure{Message: "no"}, Identity: inShop.Identity,
 		},
 		`{"instanceId":"i","taskId":3,"result":7,"failure":{"message":"no"}}`: nil,
+		`{"instanceId":"i","taskId":3,"noResult":true}`:                       {Activity: of(3), Identity: inShop.Identity},
+		`{"instanceId":"i","taskId":3,"failure":null}`:                        nil,
 		`{"instanceId":"@e@1","taskId":3,"result":7}`:                         nil,
 	} {
 		p, err := api.ResolveActivity.DecodeRequest([]byte(text))

@@ -118,7 +118,7 @@ this name that have failed, and wait for their next attempt or for a repair.`,
 		if err != nil {
 			return err
 		}
-		outcome := api.ResolveParams{TaskParams: api.TaskParams{ID: id, Task: &task}, Result: api.Value(payload)}
+		outcome := api.ResolveParams{TaskParams: api.TaskParams{ID: id, Task: &task}, Result: api.Value(payload), NoResult: !failed && payload == nil}
 		if failed {
 			outcome.Result, outcome.Failure = nil, &history.Failure{Type: "error", Message: message}
 		}
