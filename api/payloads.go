@@ -19,7 +19,7 @@ type Conversion struct {
 	Payload func(history.Payload) history.Payload
 	// Failure gets each outermost failure, and must not change it in place. Nil: Payload gets the data of failures.
 	Failure func(*history.Failure) *history.Failure
-	// Omits is set in [Omission]. It also removes the parts of payloads that stand in texts.
+	// Omits also removes the parts of payloads that stand in texts.
 	Omits bool
 	// dropsReasons leaves out each [Reason]. Otherwise it stays as it is.
 	dropsReasons bool
