@@ -50,7 +50,9 @@ func TestIncompleteManagementIsRefused(t *testing.T) {
 // The command asks before these changes. Other callers say so in their requests.
 func TestLossesAndLongBackfillsNeedConsent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := reprisetest.Start(t, reprise.NewRegistry()).Client()
+		r := reprise.NewRegistry()
+		reprise.Bind(r, reprise.NewOrchestrator[reprise.None, int]("o"), func(*reprise.Orchestration, reprise.None) (int, error) { return 0, nil })
+		c := reprisetest.Start(t, r).Client()
 		set := func(more string) error { return errorOf(t, c, api.SetTaskHub, `{"taskHub":"shop",`+more+`}`) }
 		backfill := func(from, more string) error {
 			return errorOf(t, c, api.BackfillSchedule, `{"schedule":"s","from":"`+from+`T00:00:00Z","to":"1999-12-31T00:00:00Z"`+more+`}`)
@@ -67,7 +69,7 @@ func TestLossesAndLongBackfillsNeedConsent(t *testing.T) {
 			{errorOf(t, c, api.CreateSchedule, `{"schedule":"s","spec":{"cron":"@daily","target":{"orchestration":"o"}}}`), nil},
 			{backfill("1970-01-01", ""), client.ErrUnconfirmed},
 			{backfill("1999-12-30", ""), nil},
-			{backfill("1999-01-01", `,"anyNumber":true`), nil},
+			{backfill("1999-09-01", `,"anyNumber":true`), nil},
 		} {
 			if !errors.Is(step.got, step.want) {
 				t.Errorf("step %d: %v; want %v", i, step.got, step.want)
