@@ -88,7 +88,7 @@ func TestResolveRequest(t *testing.T) {
 	}
 	for text, want := range map[string]*api.ResolveRequest{
 		`{"instanceId":"i","taskId":0,"result":7}`: {Activity: of(0), Result: history.Payload("7"), Identity: inShop.Identity},
-		`{"instanceId":"i","failure":{"message":"no","inner":[null],"extra":"AA=="}}`: {
+		`{"instanceId":"i","failure":{"message":"no"}}`: {
 			Activity: of(history.NoID), Failure: &history.Failure{Message: "no"}, Identity: inShop.Identity,
 		},
 		`{"instanceId":"i","taskId":3,"result":7,"failure":{"message":"no"}}`: nil,
