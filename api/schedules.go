@@ -84,7 +84,7 @@ type ScheduleParams struct {
 }
 
 // checkJSON refuses an unknown field in the target.
-func (ScheduleRequest) checkJSON(data []byte) error {
+func (ScheduleParams) checkJSON(data []byte) error {
 	var r struct {
 		Spec struct{ Target json.RawMessage }
 	}
