@@ -8,7 +8,7 @@ import (
 
 // The operations that explain a task hub, an orchestration or an entity.
 var (
-	GetOverview = declare[None, history.Overview](Operation{
+	GetOverview = declare[OverviewParams, history.Overview](Operation{
 		Name: "GetOverview", Need: Reader, Slow: true,
 		Summary: "Says what needs a person in a task hub, grouped by cause, the worst first.",
 	})
@@ -37,6 +37,12 @@ var (
 		Summary: "Describes an entity with its lock, the operations that wait for it, and its failed signals.",
 	})
 )
+
+// OverviewParams is the request of [GetOverview].
+type OverviewParams struct {
+	// LastHour adds the counts for each minute of the last hour.
+	LastHour bool `json:"lastHour,omitempty"`
+}
 
 // OneInstance is a request that only names an orchestration.
 type OneInstance struct {

@@ -10,7 +10,7 @@ import (
 // Overview says what needs a person in the task hub, grouped by cause. Its cost does not depend on the number
 // of instances. If it could not check them all, the last group has the kind [history.TroubleUnchecked].
 func (c *Client) Overview(ctx context.Context) (history.Overview, error) {
-	o, err := Do(ctx, c, api.GetOverview, api.None{})
+	o, err := Do(ctx, c, api.GetOverview, api.OverviewParams{LastHour: true})
 	c.openTroubles(ctx, o.Troubles)
 	return o, err
 }

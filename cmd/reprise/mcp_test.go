@@ -93,6 +93,11 @@ func TestMCPAnswers(t *testing.T) {
 			t.Errorf("%s: %.2000s", tool, text)
 		}
 	}
+	for arguments, want := range map[string]bool{`{}`: false, `{"lastHour":true}`: true} {
+		if text, _ := a.call("get_overview", arguments); strings.Contains(text, "lastHour") != want {
+			t.Errorf("get_overview %s: %.2000s", arguments, text)
+		}
+	}
 	if text, _ := trusted.call("get_history_lines", c); !strings.Contains(text, "SECRET") || len(text) > 50<<10 {
 		t.Errorf("with payloads, %d bytes: %.500s", len(text), text)
 	}

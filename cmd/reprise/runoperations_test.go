@@ -9,7 +9,7 @@ import (
 func (b *backend) bindRuns(h api.Handlers) {
 	answers(h, api.ListInstances, listInstances)
 	answers(h, api.CountInstances, countInstances)
-	answers(h, api.GetOverview, func(api.None) (history.Overview, error) { return history.Overview{}, nil })
+	answers(h, api.GetOverview, func(api.OverviewParams) (history.Overview, error) { return history.Overview{}, nil })
 	answers(h, api.ListWorkers, func(api.None) (api.WorkerList, error) { return api.WorkerList{}, nil })
 	api.Bind(h, api.DescribeEntity, b.describeEntity)
 

@@ -25,8 +25,12 @@ func (m *Rooms) bindLists(h api.Handlers) {
 }
 
 func (m *Rooms) bindDiagnosis(h api.Handlers) {
-	api.Bind(h, api.GetOverview, func(ctx context.Context, c api.Call, _ api.None) (history.Overview, error) {
-		return m.Diagnosis.Overview(ctx, c.Hub)
+	api.Bind(h, api.GetOverview, func(ctx context.Context, c api.Call, p api.OverviewParams) (history.Overview, error) {
+		o, err := m.Diagnosis.Overview(ctx, c.Hub)
+		if !p.LastHour {
+			o.LastHour = nil
+		}
+		return o, err
 	})
 	api.Bind(h, api.GetCodeInUse, func(ctx context.Context, c api.Call, _ api.None) (api.CodeInUse, error) {
 		uses, err := m.Diagnosis.CodeInUse(ctx, c.Hub)
