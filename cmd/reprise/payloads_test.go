@@ -70,6 +70,7 @@ func TestNoPayloads(t *testing.T) {
 			}
 		}
 	}
+	has(t, exits(t, cli.ExitOK, "status c --no-payloads"), "(left out)")
 	whole, bare := exits(t, cli.ExitOK, "history c -o json"), exits(t, cli.ExitOK, "history c -o json --no-payloads")
 	if events := `"type"`; strings.Count(whole, events) != strings.Count(bare, events) || !strings.Contains(bare, "the mail server is down") || len(bare) > len(whole)/20 {
 		t.Errorf("%d bytes instead of %d: %s", len(bare), len(whole), bare)

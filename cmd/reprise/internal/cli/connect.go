@@ -135,6 +135,9 @@ func (t *Target) Explain(err error) error {
 	return err
 }
 
+// OmitsPayloads reports whether --no-payloads is set.
+func (t *Target) OmitsPayloads() bool { return t.noPayloads }
+
 // NeedPayloads refuses --no-payloads for something that would be useless or wrong without them.
 func (t *Target) NeedPayloads(what string) error {
 	if t.noPayloads {

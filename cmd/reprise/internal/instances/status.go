@@ -43,6 +43,9 @@ func StatusCommand(p *cli.Program) *cobra.Command {
 			out.Streams = streams
 			return p.PrintJSON(out)
 		}
+		if t.OmitsPayloads() {
+			in.Input = history.Payload("(left out)")
+		}
 		return printStatus(p, in, streams...)
 	})
 	return cmd
