@@ -3,6 +3,7 @@ package console
 import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // bulkVerb is [verb] for all instances that fit a filter.
@@ -27,9 +28,24 @@ func (p *plan) showRewinds(v *visit, job api.JobPreview, change history.Change) 
 		return
 	}
 	if n.Undone > 0 || partly {
-		p.offerUndone(v, change.Undone, true)
+		p.offerUndone(v, change.Undone)
 	}
 	if n.NeedRepeats > 0 {
 		p.offerRepeats(v, change.Undone)
+	}
+}
+
+func (p *plan) offerRepeats(v *visit, chosen history.Undone) {
+	p.offer("Rewind and allow repeats", v.With("undone", string(chosen.AllowRepeats())), "A step that has had its effect may have it again, such as a second payment.")
+}
+
+// offerUndone names the choice for undone steps, and offers the others.
+func (p *plan) offerUndone(v *visit, chosen history.Undone) {
+	for _, choice := range []history.Undone{history.RedoUndone, history.KeepUndone} {
+		if verb := undoneVerb(choice); choice == chosen.Choice() {
+			p.Verb, p.Danger = verb, true
+		} else {
+			p.offer(verb, v.With("undone", string(choice)), rewindways.UndoneText(choice))
+		}
 	}
 }

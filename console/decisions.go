@@ -45,6 +45,14 @@ func (v *visit) withDecisions(all []history.Decision) string {
 	return v.url(v.name, query)
 }
 
+// withRewind returns the URL of this dialog for another rewind.
+func (v *visit) withRewind(c history.Change) string {
+	other := &visit{name: v.name, query: maps.Clone(v.query)}
+	other.query.Set("undone", string(c.Undone))
+	other.query.Set("from", c.Guard.From)
+	return other.withDecisions(c.Guard.Decisions)
+}
+
 // rewindDialog returns the visit of the dialog that rewinds an instance, to make links with.
 func (v *visit) rewindDialog(id history.InstanceID) *visit {
 	return &visit{name: "act", query: url.Values{"hub": {v.Get("hub")}, "action": {string(history.Rewind)}, "id": {string(id)}}}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -18,7 +19,7 @@ type rewindView struct {
 }
 
 // showRewind completes the dialog for one instance from its preview.
-func (p *plan) showRewind(v *visit, change history.Change) {
+func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) {
 	found := cmp.Or(p.Plan, &history.Plan{Stage: history.PlanProposed}) // a refusal may have none
 	p.Refusal, p.Rewind.Decided = cmp.Or(p.ShortRefusal, p.Refusal), v.decided(found.Unused)
 	if p.Plan != nil {
@@ -29,24 +30,53 @@ func (p *plan) showRewind(v *visit, change history.Change) {
 		p.askForDecision()
 		return
 	}
-	above := rewindways.Above(found)
-	if above != nil {
+	if above := rewindways.Above(found); above != nil {
 		p.offer("Open the run above", v.Of(above.Instance), rewindways.AboveText(above)+".")
 	}
 	if len(p.Undone) > 0 {
-		keepOnly := slices.Contains(found.Objections, history.ObjectionKeepOnly)
-		if other := p.Undone[0].Instance; keepOnly && other != v.id() {
+		if other := p.Undone[0].Instance; other != v.id() && slices.Contains(found.Objections, history.ObjectionKeepOnly) {
 			p.offer("Open the run with the saga", v.Of(other), fmt.Sprintf("The saga belongs to “%s”. Wait for its end, and consider rewinding that run instead.", other))
 		}
-		p.offerUndone(v, change.Undone, !keepOnly)
+		if choice := change.Undone.Choice(); choice != "" {
+			p.Verb, p.Danger = undoneVerb(choice), true
+		}
 	}
-	if slices.ContainsFunc(found.Objections, history.Objection.Overrulable) {
-		p.offerRepeats(v, change.Undone)
+	try := func(c history.Change) (history.Preview, error) { return v.client.Preview(ctx, v.id(), c) }
+	ways, err := rewindways.Way{Run: v.id(), Change: change}.Others(p.Preview, try)
+	if err != nil {
+		p.Problem = sentence("could not check the other choices: " + err.Error())
 	}
-	if above != nil {
-		alone := change.Guard.With(history.Decision{Choice: history.RunAgain, Step: above.Name})
-		p.offer("Rewind it alone", v.withDecisions(alone.Decisions), rewindways.AloneText+".")
+	for _, w := range ways {
+		p.offer(wayButton(change, w.Change), v.withRewind(w.Change), w.Text()+".")
 	}
+}
+
+// wayButton names what a rewind adds to the given one.
+func wayButton(given, c history.Change) string {
+	text := "Rewind"
+	adds := func(choice history.Choice) bool {
+		return slices.ContainsFunc(c.Guard.Decisions, func(d history.Decision) bool { return d.Choice == choice && !given.Guard.Has(choice, d.Step) })
+	}
+	if adds(history.RunAgain) {
+		text += " it alone"
+	}
+	if c.Guard.From != given.Guard.From {
+		text += " from step " + c.Guard.From
+	}
+	if c.Undone.Choice() != given.Undone.Choice() {
+		text += fmt.Sprintf(" and %s undone steps", c.Undone.Choice())
+	}
+	if adds(history.KeepFailure) {
+		text += " and keep the failure"
+	}
+	if c.Undone.AllowsRepeats() && !given.Undone.AllowsRepeats() {
+		text += " and allow repeats"
+	}
+	return text
+}
+
+func undoneVerb(choice history.Undone) string {
+	return fmt.Sprintf("Rewind and %s undone steps", choice)
 }
 
 // fingerprint changes if a run parks at other steps or inputs than those about which a person has decided.
@@ -67,19 +97,4 @@ func (p *plan) askForDecision() {
 
 func (p *plan) offer(button, url, effect string) {
 	p.Rewind.Options = append(p.Rewind.Options, option{link{button, url}, effect})
-}
-
-func (p *plan) offerRepeats(v *visit, chosen history.Undone) {
-	p.offer("Rewind and allow repeats", v.With("undone", string(chosen.AllowRepeats())), "A step that has had its effect may have it again, such as a second payment.")
-}
-
-// offerUndone names the choice for undone steps, and offers the others.
-func (p *plan) offerUndone(v *visit, chosen history.Undone, mayRedo bool) {
-	for _, choice := range []history.Undone{history.RedoUndone, history.KeepUndone} {
-		if verb := fmt.Sprintf("Rewind and %s undone steps", choice); choice == chosen.Choice() {
-			p.Verb, p.Danger = verb, true
-		} else if mayRedo || choice != history.RedoUndone {
-			p.offer(verb, v.With("undone", string(choice)), rewindways.UndoneText(choice))
-		}
-	}
 }

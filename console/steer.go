@@ -79,7 +79,7 @@ func planInstance(ctx context.Context, v *visit) (*plan, error) {
 	p.do = func() (string, error) { return carryOut(ctx, v, change) }
 	p.Preview, err = v.client.Preview(ctx, in.ID, change)
 	if err == nil && change.Action == history.Rewind {
-		p.showRewind(v, change)
+		p.showRewind(ctx, v, change)
 	}
 	return p, err
 }

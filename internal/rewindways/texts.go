@@ -29,7 +29,7 @@ const StopLostText = "If the step's worker or node was lost, make sure first tha
 // These go with [history.KeepFailure] for steps that must run at most once.
 const (
 	keepsFailureText = "If the step has taken effect, keep its failure, so that only the other failed steps run again. The code gets its old error, so finish that part by hand"
-	keepsSomeText    = "To run one of these steps again, leave it out, and add --allow-repeats"
+	keepsSomeText    = "To run one of these steps again, leave it out, and allow repeats"
 )
 
 // DroppedText says that an ID has dropped events, for which a rewound run may wait for ever.

@@ -74,6 +74,19 @@ func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	return Check(w.answers(p.Plan), try)
 }
 
+// Others returns what to offer instead of w, whose preview is p: the ways that overcome a refusal, or that go further
+// back if the run would fail again.
+func (w Way) Others(p history.Preview, try Try) ([]Way, error) {
+	switch {
+	case p.Plan == nil:
+	case slices.Contains(p.Plan.Objections, history.ObjectionFrom) || !Refused(p) && FailsAgain(p.Plan):
+		return Check(w.Froms(w.Run, p.Plan), try)
+	case Refused(p):
+		return w.Accepted(p, try)
+	}
+	return nil, nil
+}
+
 // Check previews ways, and returns what [Way.Accepted] makes of them.
 func Check(ways []Way, try Try) (all []Way, err error) {
 	for _, w := range ways {

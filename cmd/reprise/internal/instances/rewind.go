@@ -180,14 +180,7 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 		return ""
 	}
 	try := func(change client.Change) (history.Preview, error) { return r.c.Preview(ctx, id, change) }
-	given, refused := rewindways.Way{Run: id, Change: r.change}, rewindways.Refused(preview)
-	var ways []rewindways.Way
-	var err error
-	if slices.Contains(plan.Objections, history.ObjectionFrom) || !refused && rewindways.FailsAgain(plan) {
-		ways, err = rewindways.Check(given.Froms(id, plan), try)
-	} else if refused {
-		ways, err = given.Accepted(preview, try)
-	}
+	ways, err := rewindways.Way{Run: id, Change: r.change}.Others(preview, try)
 	if err != nil {
 		r.p.Note("could not check the other choices: %v", err)
 	}
@@ -197,7 +190,7 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 	if slices.Contains(plan.Objections, history.ObjectionLock) || slices.Contains(plan.Objections, history.ObjectionTooLarge) {
 		r.p.Note("a restart repeats all steps with new idempotency keys; if that would pay twice, finish the work by hand")
 	}
-	if refused {
+	if rewindways.Refused(preview) {
 		return waysText(r.p, r.c, id, "Nothing was changed. To rewind it, you must choose", ways)
 	}
 	return waysText(r.p, r.c, id, "Unless you have deployed a fix, it fails again. You can go further back", ways) + decisionsText(r.p, r.c, id, r.change, plan)
