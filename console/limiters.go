@@ -93,7 +93,7 @@ func planLimiter(ctx context.Context, v *visit) (*plan, error) {
 		complete = func() error { return readHold(v, &change) }
 	case "open":
 		change.Open = true
-		l.explainOpen(p)
+		l.explainOpen(p, change)
 	case "rates":
 		l.askRates(p)
 		complete = func() error { return readRates(v, &change) }
@@ -110,15 +110,15 @@ func planLimiter(ctx context.Context, v *visit) (*plan, error) {
 	return p, nil
 }
 
-func (l limiter) explainOpen(p *plan) {
+func (l limiter) explainOpen(p *plan, change history.LimiterChange) {
 	p.Consequences = []string{"Waiting attempts get permits again. A provider that has asked for a pause may refuse them."}
-	switch {
+	switch warning := flowview.StillClosed(change, l.LimiterState); {
 	case l.key == nil:
 		p.Consequences = append(p.Consequences, "This also ends the holds of all keys.")
 	case l.Shown.Hold == nil:
 		p.Refusal = "The key has no hold of its own."
-	case l.Hold != nil:
-		p.Consequences = []string{"The key has no hold of its own any more. But its attempts still wait, because the whole limiter is closed."}
+	case warning != "":
+		p.Consequences = []string{sentence(warning)}
 	}
 	if h := l.Shown.Hold; h != nil {
 		p.Consequences = append(p.Consequences, "It was closed "+h.Origin()+".")

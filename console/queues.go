@@ -85,8 +85,8 @@ func planQueue(ctx context.Context, v *visit) (*plan, error) {
 		p.Consequences = []string{"Waiting runs get places again, as far as the limits allow."}
 		if q.key == nil {
 			p.Consequences = append(p.Consequences, "Keys that have a pause of their own stay paused.")
-		} else if q.Set.Paused {
-			p.Consequences = []string{"The key has no pause of its own any more. But its runs still wait, because the whole queue is paused."}
+		} else if warning := flowview.StillPaused(change, q.QueueState); warning != "" {
+			p.Consequences = []string{sentence(warning)}
 		}
 	case "limits":
 		q.askLimits(p)
@@ -109,6 +109,9 @@ func (q queue) askLimits(p *plan) {
 	p.Consequences = []string{
 		"These limits win over the code, also after a deploy. “none” means no limit.", q.otherwise(),
 		"A lower limit ends no run. Waiting runs begin when enough others have ended.",
+	}
+	if warning := flowview.LateRefusals(q.QueueState); warning != "" {
+		p.Consequences = append(p.Consequences, sentence(warning))
 	}
 	inherited := q.Limits
 	if q.key == nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/flowview"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -55,15 +55,7 @@ func (t timetable) Runs() []schedule.Run {
 
 // InZone returns a time in the zone of the schedule.
 func (t timetable) InZone(at time.Time) string {
-	return at.In(t.zone()).Format("Mon 2006-01-02 15:04:05 MST")
-}
-
-func (t timetable) zone() *time.Location {
-	zone, err := time.LoadLocation(t.Spec.Zone)
-	if err != nil { // the nodes know newer zones than this program; each time names its zone
-		return time.UTC
-	}
-	return zone
+	return at.In(flowview.ZoneOf(t.Spec)).Format("Mon 2006-01-02 15:04:05 MST")
 }
 
 // Missed says what happens with missed times.
@@ -145,14 +137,12 @@ func planSchedule(ctx context.Context, v *visit) (*plan, error) {
 }
 
 func (t timetable) planBackfill(ctx context.Context, v *visit, p *plan) error {
-	now := time.Now().In(t.zone())
-	from, fromErr := history.ParsePast(v.Get("from"), now)
-	to, toErr := history.ParsePast(v.Get("to"), now)
-	if err := cmp.Or(fromErr, toErr); err != nil {
-		p.Problem = sentence(err.Error())
-	}
-	if p.Asks = from.IsZero() || to.IsZero(); p.Asks {
-		p.Fields = []field{{"from", "From: an age, or a date or time in " + t.zone().String(), "7d"}, {"to", "To: the same, or 0 for now", "0"}}
+	from, to, err := flowview.BackfillRange(t.Spec, v.Get("from"), v.Get("to"), time.Now())
+	if p.Asks = err != nil; p.Asks {
+		if v.Get("from")+v.Get("to") != "" {
+			p.Problem = sentence(err.Error())
+		}
+		p.Fields = []field{{"from", "From: an age, or a date or time in " + flowview.ZoneOf(t.Spec).String(), "7d"}, {"to", "To: the same, or 0 for now", "0"}}
 		return nil
 	}
 	v.query.Set("from", iso(from)) // an age must not move until the person confirms

@@ -80,11 +80,18 @@ func TestCommandAndConsoleSayTheSame(t *testing.T) {
 			t.Errorf("%s:\nthe console says %q\nthe command says %q", dry.command, shown, want)
 		}
 	}
+	for _, way := range []string{"Run it again only if it has not", "keep its failure, so that only the other failed steps run again"} {
+		s.says(cli.ExitRefused, "rewind wires1", way)
+		if page := dialog("action=rewind&id=wires1"); !strings.Contains(page, way) || !strings.Contains(page, "keep-failure=") {
+			t.Errorf("the dialog of a refused rewind lacks %q: %s", way, page)
+		}
+	}
 	s.says(cli.ExitOK, "schedule create nightly --every 1d --start order")
 	s.says(cli.ExitOK, "schedule pause nightly")
 	const waits = "schedule is paused, so these times wait"
-	s.says(cli.ExitOK, "schedule backfill nightly 2020-01-01 2020-01-03 --dry-run", waits)
-	if page := dialog("action=backfill&schedule=nightly&from=2020-01-01&to=2020-01-03"); !strings.Contains(page, waits) {
+	const end = "to Fri 2020-01-03 23:59:59 UTC"
+	s.says(cli.ExitOK, "schedule backfill nightly 2020-01-01 2020-01-03 --dry-run", waits, end)
+	if page := dialog("action=backfill&schedule=nightly&from=2020-01-01&to=2020-01-03"); !strings.Contains(page, waits) || !strings.Contains(page, end) {
 		t.Errorf("the dialog of a backfill: %s", page)
 	}
 	s.says(cli.ExitOK, "purge declined1", "Nothing is written to the archive", "!for good")

@@ -237,7 +237,8 @@ func TestDaysOfSchedule(t *testing.T) {
 		{"2026-01-01 2026-12-07", cli.ExitRefused, "add --yes", false},
 		{"2026-01-01 2026-12-07 --yes", cli.ExitOK, "times 1023", true},
 		{"2026-12-07 2026-12-01", cli.ExitUsage, "ends before it begins", false},
-		{"yesterday", cli.ExitUsage, "use a day such as 2026-12-24", false},
+		{"5d 2d --dry-run", cli.ExitOK, "times 9", false},
+		{"yesterday", cli.ExitUsage, "nor an age like", false},
 	} {
 		got := try(t, "", strings.Fields("schedule backfill nightly "+c.args)...)
 		text := strings.Join(strings.Fields(got.stdout+got.stderr), " ")

@@ -1,2 +1,2 @@
-// Package flowview describes queues and limiters for operators, so that the command and the console say the same.
+// Package flowview describes queues, limiters and schedules for operators, so that the command and the console say the same.
 package flowview

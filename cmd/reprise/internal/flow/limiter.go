@@ -163,8 +163,8 @@ func changesLimiter(p *cli.Program, cmd *cobra.Command, fill func(*history.Limit
 		if l.Declared == (history.Rates{}) {
 			p.Note(`no code has declared rates for limiter %q; if the name is a mistake, use "%s"`, l.Name, p.Hint(c, "limiter delete", l.Name))
 		}
-		if change.Open && l.Hold != nil {
-			p.Note(`the whole limiter is still closed; "%s" ends that`, p.Hint(c, "limiter open", l.Name))
+		if warning := flowview.StillClosed(change, l); warning != "" {
+			p.Note(`%s; "%s" ends that`, warning, p.Hint(c, "limiter open", l.Name))
 		}
 		switch {
 		case t.Output != "json":

@@ -146,11 +146,11 @@ func changesQueue(p *cli.Program, cmd *cobra.Command, fill func(*history.QueueCh
 		if q.Declared == nil {
 			p.Note(`no code has declared queue %q; if the name is a mistake, use "%s"`, q.Name, p.Hint(c, "queue delete", q.Name))
 		}
-		if change.MaxWaiting != nil && *change.MaxWaiting > 0 && q.Declared != nil && !q.Declared.MayRefuse() {
-			p.Note("the code does not expect refusals, so the first starts beyond this limit are acknowledged, and their instances then fail")
+		if warning := flowview.LateRefusals(q); warning != "" && change.MaxWaiting != nil && *change.MaxWaiting > 0 {
+			p.Note("%s", warning)
 		}
-		if change.Paused != nil && !*change.Paused && q.Set.Paused {
-			p.Note(`the whole queue is still paused; "%s" ends that`, p.Hint(c, "queue resume", q.Name))
+		if warning := flowview.StillPaused(change, q); warning != "" {
+			p.Note(`%s; "%s" ends that`, warning, p.Hint(c, "queue resume", q.Name))
 		}
 		switch {
 		case t.Output != "json":

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/internal/flowview"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -213,7 +214,7 @@ func scheduleBackfillCommand(p *cli.Program) *cobra.Command {
 TO, up to now. It asks before more than 100 times, and with --again; a script needs --yes.
 
 A time is a day (2026-12-24), which belongs to the range as a whole, a day and a time in the zone of
-the schedule (2026-12-24T08:00), or a time in any zone (2026-12-24T08:00:00Z).`,
+the schedule (2026-12-24T08:00), a time in any zone (2026-12-24T08:00:00Z), or an age (5d).`,
 		Example: `  reprise schedule backfill nightly 2026-12-01 2026-12-07     the first week of December
   reprise schedule backfill nightly 2026-12-24 --dry-run      how many have not run since Christmas Eve?`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -233,23 +234,14 @@ the schedule (2026-12-24T08:00), or a time in any zone (2026-12-24T08:00:00Z).`,
 		if err != nil {
 			return err
 		}
-		zone := zoneOf(v.Spec)
-		from, _, err := timeIn("FROM", args[1], zone)
-		if err != nil {
-			return err
-		}
-		to := time.Now()
+		zone := flowview.ZoneOf(v.Spec)
+		last := "0" // the age of now
 		if len(args) > 2 {
-			var day bool
-			if to, day, err = timeIn("TO", args[2], zone); err != nil {
-				return err
-			}
-			if day {
-				to = dayAfter(to).Add(-time.Nanosecond)
-			}
+			last = args[2]
 		}
-		if to.Before(from) {
-			return cli.Usage("the range ends before it begins: FROM is %s, TO is %s", momentIn(from, zone), momentIn(to, zone))
+		from, to, err := flowview.BackfillRange(v.Spec, args[1], last, time.Now())
+		if err != nil {
+			return cli.Usage("%w", err)
 		}
 		var options []client.BackfillOption
 		if again {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/flowview"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -19,8 +20,8 @@ func TestDayAfter(t *testing.T) {
 		for i := range dates[1:] {
 			day, isDay, err := timeIn("--until", dates[i], zone)
 			want, _, wantErr := timeIn("--from", dates[i+1], zone)
-			if err != nil || wantErr != nil || !isDay || !dayAfter(day).Equal(want) {
-				t.Errorf("after %v comes %v, want %v (%v, %v)", day, dayAfter(day), want, err, wantErr)
+			if err != nil || wantErr != nil || !isDay || !flowview.DayAfter(day).Equal(want) {
+				t.Errorf("after %v comes %v, want %v (%v, %v)", day, flowview.DayAfter(day), want, err, wantErr)
 			}
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/flowview"
 	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/schedule"
@@ -103,7 +103,7 @@ the latest runs. For other schedules, the defaults are skip and latest.`,
 // noteSurprises writes notes about valid settings that may not do what the user expects.
 func noteSurprises(p *cli.Program, c *client.Client, v schedule.View) {
 	s := v.Spec
-	if every := time.Duration(s.Every); every > time.Hour && every%(24*time.Hour) != 0 && zoneOf(s) != time.UTC {
+	if every := time.Duration(s.Every); every > time.Hour && every%(24*time.Hour) != 0 && flowview.ZoneOf(s) != time.UTC {
 		p.Note("--every counts in UTC unless it is whole days; for fixed local times, use --cron")
 	}
 	if bytes.Contains(s.Target.Input, []byte("{{")) && bytes.Contains(s.Target.Input, []byte(".Time")) {
@@ -181,7 +181,7 @@ func (s *scheduleFlags) spec(name string) (spec schedule.Spec, err error) {
 	if spec.Missed, err = schedule.ParseMissed(s.missed); err != nil {
 		return spec, cli.Usage("--%w", err)
 	}
-	zone := zoneOf(spec) // Validate complains about an unknown one
+	zone := flowview.ZoneOf(spec) // Validate complains about an unknown one
 	if s.from != "" {
 		if spec.From, _, err = timeIn("--from", s.from, zone); err != nil {
 			return spec, err
@@ -193,7 +193,7 @@ func (s *scheduleFlags) spec(name string) (spec schedule.Spec, err error) {
 			return spec, err
 		}
 		if day {
-			until = dayAfter(until)
+			until = flowview.DayAfter(until)
 		}
 		spec.Until = history.Bound(until)
 	}
@@ -203,33 +203,10 @@ func (s *scheduleFlags) spec(name string) (spec schedule.Spec, err error) {
 	return spec, nil
 }
 
-// zoneOf returns the zone of a schedule; UTC if this machine does not know it.
-func zoneOf(s schedule.Spec) *time.Location {
-	if zone, err := time.LoadLocation(s.Zone); err == nil {
-		return zone
-	}
-	return time.UTC
-}
-
-// timeIn parses a time with a zone, or a time or a day in the zone of a schedule. The text what names it in
-// errors.
-func timeIn(what, text string, zone *time.Location) (at time.Time, day bool, err error) {
-	at, err = parse.Time(text, zone)
-	// Beside the times of a schedule, commands print "your time", with a name such as CST that only this machine explains.
-	if here, hereErr := parse.Time(text, time.Local); err != nil && hereErr == nil && strings.HasSuffix(text, here.Format(" MST")) {
-		at, err = here, nil
-	}
-	if err != nil {
-		return at, false, cli.Usage("%s: %w", what, err)
+// timeIn is [flowview.TimeIn] for a flag.
+func timeIn(flag, text string, zone *time.Location) (at time.Time, day bool, err error) {
+	if at, err = flowview.TimeIn(text, zone); err != nil {
+		return at, false, cli.Usage("%s: %w", flag, err)
 	}
 	return at, parse.IsDate(text), nil
-}
-
-// dayAfter returns the first moment of the next day, which is not midnight where the clocks skip that.
-func dayAfter(day time.Time) time.Time {
-	next := time.Date(day.Year(), day.Month(), day.Day()+1, 0, 0, 0, 0, day.Location())
-	if next.Day() == day.Day() {
-		_, next = next.ZoneBounds()
-	}
-	return next
 }

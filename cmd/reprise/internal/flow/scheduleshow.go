@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/internal/flowview"
 	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/internal/units"
 	"github.com/reprise-run/reprise/schedule"
@@ -25,7 +26,7 @@ func PrintSchedule(p *cli.Program, v schedule.View, now time.Time, here *time.Lo
 			cli.Printf(w, "%s\t%s\n", name, text)
 		}
 	}
-	s, zone := v.Spec, zoneOf(v.Spec)
+	s, zone := v.Spec, flowview.ZoneOf(v.Spec)
 	row("Schedule", s.Name+cli.Suffix(": ", s.Description))
 	row("Status", v.Status+cli.Because(v.Reason))
 	row("Runs", targetText(s.Target))
@@ -72,7 +73,7 @@ func printNext(p *cli.Program, v schedule.View, now time.Time, here *time.Locati
 		p.Note("schedule %q has no next time%s", v.Spec.Name, cli.Because(v.Reason))
 		return nil
 	}
-	zone := zoneOf(v.Spec)
+	zone := flowview.ZoneOf(v.Spec)
 	differs := slices.ContainsFunc(v.Next, func(t time.Time) bool {
 		return t.In(zone).Format(time.DateTime) != t.In(here).Format(time.DateTime)
 	})
@@ -170,7 +171,7 @@ func printSchedules(p *cli.Program, all []schedule.View) error {
 	w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
 	cli.Printf(w, "NAME\tSTATUS\tWHEN\tRUNS\tNEXT\tLAST RUN\n")
 	for _, v := range all {
-		next, last, zone := "-", "-", zoneOf(v.Spec)
+		next, last, zone := "-", "-", flowview.ZoneOf(v.Spec)
 		if len(v.Next) > 0 && v.Status == schedule.Active {
 			next = momentIn(v.Next[0], zone)
 		}
