@@ -68,8 +68,5 @@ func decodeStrictly(data []byte, into any) error {
 	if _, err := d.Token(); err != io.EOF {
 		return errors.New("more text follows the object")
 	}
-	if r, ok := into.(interface{ checkJSON([]byte) error }); ok && len(bytes.TrimSpace(data)) > 0 { // a part decodes itself
-		return r.checkJSON(data)
-	}
 	return nil
 }

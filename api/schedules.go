@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -81,17 +80,6 @@ type ScheduleParams struct {
 	Schedule string `json:"schedule"`
 	// Spec may leave its name out.
 	Spec schedule.Spec `json:"spec"`
-}
-
-// checkJSON refuses an unknown field in the target.
-func (ScheduleParams) checkJSON(data []byte) error {
-	var r struct {
-		Spec struct{ Target json.RawMessage }
-	}
-	if err := json.Unmarshal(data, &r); err != nil || r.Spec.Target == nil {
-		return err
-	}
-	return schedule.CheckTargetJSON(r.Spec.Target)
 }
 
 // ScheduleDeclaration is the request of [DeclareSchedule].

@@ -63,11 +63,3 @@ func (t *Target) UnmarshalJSON(data []byte) error {
 	}
 	return nil
 }
-
-// CheckTargetJSON returns an error if the JSON of a target has an unknown field. [Target.UnmarshalJSON] ignores those,
-// because it also reads what a later release has written.
-func CheckTargetJSON(data []byte) error {
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.DisallowUnknownFields()
-	return d.Decode(new(targetJSON))
-}
