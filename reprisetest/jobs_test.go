@@ -2,6 +2,7 @@ package reprisetest_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,7 +50,7 @@ func TestCancelJob(t *testing.T) {
 		if len(all) != 1 || all[0].ID != id || all[0].Status != history.Canceled {
 			t.Errorf("the jobs are %+v", all)
 		}
-		if err := c.CancelJob(ctx, "unknown"); !errors.Is(err, client.ErrNotFound) {
+		if err := c.CancelJob(ctx, "unknown"); !errors.Is(err, client.ErrNotFound) || !strings.HasSuffix(err.Error(), "no such job") {
 			t.Errorf("cancel an unknown job: %v, want ErrNotFound", err)
 		}
 	})

@@ -95,11 +95,14 @@ func (rp *Repairs) prepareJob(ctx context.Context, r *JobRequest) (matched int64
 	return matched, nil
 }
 
+// errNoJob is the [api.ErrNotFound] of a job.
+var errNoJob = &api.Error{Code: api.CodeNotFound, Message: "no such job", Err: api.ErrNotFound}
+
 // Job describes a job of a task hub. Error: [api.ErrNotFound].
 func (rp *Repairs) Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (api.Job, error) {
 	in, err := rp.runs.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: jobs.Hub, ID: id}, Payloads: true})
-	if err == nil && !jobs.Belongs(in, hub) {
-		err = api.ErrNotFound
+	if errors.Is(err, api.ErrNotFound) || err == nil && !jobs.Belongs(in, hub) {
+		err = errNoJob
 	}
 	if err != nil {
 		return api.Job{}, err
