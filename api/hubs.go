@@ -94,7 +94,7 @@ type SetTaskHubParams struct {
 	Others bool `json:"others,omitempty"`
 	// Settings are the new settings. Their canary, and whether the task hub is deleted, do not count.
 	Settings *HubSettings `json:"settings,omitempty"`
-	// Fields name the settings that change, such as retain_failed. Empty: all of them.
+	// Fields name the settings that change, such as retain_failed. Settings must have no others. Empty: all of them.
 	Fields []history.HubField `json:"fields,omitempty"`
 	// PlainArchive allows a change that gives the task hub an archive without keys, or removes them.
 	PlainArchive bool `json:"plainArchive,omitempty"`

@@ -25,10 +25,16 @@ func (c *Client) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 // The empty name stands for all task hubs without settings of their own. A new archive needs EncryptTo or PlainArchive.
 // Error: [ErrInvalid].
 func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error {
-	_, err := Do(ctx, c, api.SetTaskHub, api.SetTaskHubParams{
+	p := api.SetTaskHubParams{
 		TaskHub: name, Others: name == "", Settings: (*api.HubSettings)(settings), Fields: fields,
 		PlainArchive: settings != nil && settings.PlainArchive, Reset: settings == nil, KeepLess: true,
-	})
+	}
+	if settings != nil && len(fields) > 0 {
+		if named, err := (history.HubSettings{}).With(*settings, fields...); err == nil { // the node refuses an unknown field
+			p.Settings = (*api.HubSettings)(&named)
+		}
+	}
+	_, err := Do(ctx, c, api.SetTaskHub, p)
 	return err
 }
 

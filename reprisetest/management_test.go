@@ -78,6 +78,23 @@ func TestLossesAndLongBackfillsNeedConsent(t *testing.T) {
 	})
 }
 
+func TestSettingThatFieldsLeaveOutIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, c := t.Context(), reprisetest.Start(t, reprise.NewRegistry()).Client()
+		const request = `{"others":true,"settings":{"keepExecutions":2,"limits":{"openInstances":5}},"fields":["keep_executions"]}`
+		if err := errorOf(t, c, api.SetTaskHub, request); !errors.Is(err, client.ErrInvalid) {
+			t.Errorf("got %v, want ErrInvalid", err)
+		}
+		all := history.HubSettings{KeepExecutions: 3, Limits: history.HubLimits{OpenInstances: 5}}
+		if err := c.SetTaskHub(ctx, "", &all, history.HubKeepExecutions); err != nil { // the client sends only that one
+			t.Fatal(err)
+		}
+		if hub, err := c.TaskHub(ctx); err != nil || hub.Settings.KeepExecutions != 3 || hub.Settings.Limits.OpenInstances != 0 {
+			t.Errorf("the task hub has %+v, %v", hub.Settings, err)
+		}
+	})
+}
+
 func TestRequestsCannotSetWhatNodesStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, c := t.Context(), reprisetest.Start(t, reprise.NewRegistry()).Client()

@@ -27,6 +27,8 @@ func (m *Rooms) bindHubs(h api.Handlers) {
 			return fmt.Errorf("%w: give either taskHub or others", api.ErrInvalid)
 		case r.Reset == (r.Settings != nil):
 			return fmt.Errorf("%w: give either settings or reset", api.ErrInvalid)
+		case !r.Reset && hasUnnamedSettings(r):
+			return fmt.Errorf("%w: settings has a value that fields does not name; name it, or leave it out", api.ErrInvalid)
 		}
 		if err := m.Hubs.checkLosses(ctx, r); err != nil {
 			return err
@@ -41,6 +43,13 @@ func (m *Rooms) bindHubs(h api.Handlers) {
 	bindChange(h, api.DeleteTaskHub, func(ctx context.Context, _ api.Call, r api.TaskHubName) error {
 		return m.Hubs.DeleteTaskHub(ctx, r.TaskHub)
 	})
+}
+
+// hasUnnamedSettings reports whether a request has a setting that would not count, because its fields leave it out.
+func hasUnnamedSettings(r api.SetTaskHubParams) bool {
+	rest, err := history.HubSettings(*r.Settings).With(history.HubSettings{}, r.Fields...) // an unknown field is refused later
+	rest.Deleted, rest.Canary = false, history.Canary{}
+	return len(r.Fields) > 0 && err == nil && rest != history.HubSettings{}
 }
 
 func (m *Rooms) bindReleases(h api.Handlers) {
