@@ -59,36 +59,10 @@ func (t timetable) InZone(at time.Time) string {
 }
 
 // Missed says what happens with missed times.
-func (t timetable) Missed() string {
-	if t.Spec.AfterOutage() == t.Spec.AfterPause() {
-		return t.missed(t.Spec.AfterPause())
-	}
-	return "after an outage " + t.missed(t.Spec.AfterOutage()) + "; after a pause " + t.missed(t.Spec.AfterPause())
-}
-
-func (t timetable) missed(policy schedule.Missed) string {
-	text := "the latest one runs"
-	switch policy {
-	case schedule.RunAll:
-		text = "all run, one after the other"
-	case schedule.RunNone:
-		return "none runs"
-	}
-	if t.Spec.TooLate > 0 {
-		text += fmt.Sprintf(", at most %v late", t.Spec.TooLate)
-	}
-	return text
-}
+func (t timetable) Missed() string { return flowview.Missed(t.Spec) }
 
 // Overlap says what happens with a time while the run before still runs.
-func (t timetable) Overlap() string {
-	if t.Spec.RunsInOrder() {
-		return "all times wait, in order"
-	}
-	return cmp.Or(map[schedule.Overlap]string{
-		schedule.Queue: "the new run waits", schedule.Allow: "both run", schedule.Cancel: "the old run is canceled",
-	}[t.Spec.Overlap], "the new run is skipped")
-}
+func (t timetable) Overlap() string { return flowview.Overlap(t.Spec) }
 
 func planSchedule(ctx context.Context, v *visit) (*plan, error) {
 	all, name := v.client.Schedules(), v.Get("schedule")
@@ -99,23 +73,19 @@ func planSchedule(ctx context.Context, v *visit) (*plan, error) {
 	t, p := timetable{view}, &plan{Verb: capital(v.Get("action")), Subject: name, Back: v.To("schedule", "name", name)}
 	switch v.Get("action") {
 	case "pause":
-		if t.Status != schedule.Active {
-			p.Refusal = fmt.Sprintf("The schedule is %s.", t.Status)
-		}
 		p.Fields = []field{reasonField}
-		p.Consequences = []string{"Starts nothing until you resume it. What runs, runs on.", "Of the times that it misses, " + t.missed(t.Spec.AfterPause()) + "."}
+		p.Consequences = []string{"Starts nothing until you resume it. What runs, runs on.", "Of the times that it misses, " + flowview.MissedInPause(t.Spec) + "."}
 		p.do = func() (string, error) { return p.Back, all.Pause(ctx, name, v.Get("reason")) }
 	case "resume":
 		if t.Status != schedule.Paused {
 			p.Refusal = "The schedule is not paused."
 		}
-		p.Consequences = []string{"Runs at its times again.", "Of the times that it has missed, " + t.missed(t.Spec.AfterPause()) + "."}
+		p.Consequences = []string{"Runs at its times again.", "Of the times that it has missed, " + flowview.MissedInPause(t.Spec) + "."}
 		p.do = func() (string, error) { return p.Back, all.Resume(ctx, name) }
 	case "trigger":
 		p.Consequences = []string{sentence(t.Does() + " once, now")}
-		if len(t.Running) > 0 {
-			t.Spec.Overlap = cmp.Or(t.Spec.Overlap, schedule.Skip) // only scheduled times wait in order
-			p.Consequences = append(p.Consequences, fmt.Sprintf("But %s has not ended, so %s.", t.Running[0].Instance, t.Overlap()))
+		if warning := flowview.TriggerOverlaps(view); warning != "" {
+			p.Consequences = append(p.Consequences, "But "+warning+".")
 		}
 		p.do = func() (string, error) {
 			_, err := all.Trigger(ctx, name)

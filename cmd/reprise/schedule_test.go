@@ -104,8 +104,8 @@ Schedule  nightly: sales report for the accountants
 Status    active
 Runs      report {"region":"eu"}
 When      0 2 * * * (Europe/Berlin)
-Overlap   skip
-Missed    latest, up to 4h late
+Overlap   the new run is skipped
+Missed    the latest one runs, at most 4h late
 So far    312 runs, 1 failed; 3 times skipped
 
 NEXT                      YOUR TIME                 IN

@@ -180,6 +180,10 @@ the run before still runs, --overlap of the schedule says what happens.`,
 	}
 	t.Flags(cmd)
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		// A schedule that cannot be read may still take a trigger, which has its own error.
+		if v, err := c.Schedules().Get(ctx, args[0]); err == nil && flowview.TriggerOverlaps(v) != "" {
+			p.Note("%s", flowview.TriggerOverlaps(v))
+		}
 		id, err := c.Schedules().Trigger(ctx, args[0])
 		if err != nil {
 			return err

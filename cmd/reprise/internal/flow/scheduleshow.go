@@ -37,19 +37,8 @@ func PrintSchedule(p *cli.Program, v schedule.View, now time.Time, here *time.Lo
 	if !s.Until.IsZero() {
 		row("Until", momentIn(s.Until, zone))
 	}
-	if s.RunsInOrder() {
-		row("Overlap", "all times wait, in order")
-	} else if s.Target.Orchestration != "" {
-		row("Overlap", string(cmp.Or(s.Overlap, schedule.Skip)))
-	}
-	missed := string(s.AfterOutage())
-	if s.AfterPause() != s.AfterOutage() {
-		missed += " after an outage, " + string(s.AfterPause()) + " after a pause"
-	}
-	if s.TooLate > 0 && s.Missed != schedule.RunNone {
-		missed += ", up to " + s.TooLate.String() + " late"
-	}
-	row("Missed", missed)
+	row("Overlap", flowview.Overlap(s))
+	row("Missed", flowview.Missed(s))
 	row("Code", v.Declared.String())
 	row("So far", countText(v))
 	if err := w.Flush(); err != nil {
