@@ -29,7 +29,7 @@ func TestDialogOfAJobSparesLaterRuns(t *testing.T) {
 		s.start("a", `"fail"`)
 		purge := s.dialog("id-prefix=a&action=purge", "1 instance")
 		s.must(s.client.Rewind(s.t.Context(), "a", ""))
-		s.expect(s.ask("act", purge), http.StatusConflict, "There is no instance")
+		s.expect(s.ask("act", purge), http.StatusConflict, "No orchestration fits")
 	})
 }
 

@@ -14,12 +14,12 @@ type option struct {
 	Effect string
 }
 
-// choiceTexts are the buttons for decisions.
-var choiceTexts = map[history.Choice]struct{ button, effect string }{
-	history.RunAgain:    {"Let it run again", "It runs without waiting for later steps. If one of them has replaced it, both have their effect."},
-	history.KeepFailure: {"Keep the failure", "It does not run again, and the code gets its old failure."},
-	history.KeepResult:  {"Keep the result", "It does not act again. The code gets its old result, even for another input."},
-	history.Ignore:      {"Go on, even if it acts twice", "What it has done stays done. It acts a second time if the code asks for it with another input. The failed and new steps that wait for it then run. If it has replaced one of them, that work is done twice."},
+// choiceButtons name the decisions.
+var choiceButtons = map[history.Choice]string{
+	history.RunAgain:    "Let it run again",
+	history.KeepFailure: "Keep the failure",
+	history.KeepResult:  "Keep the result",
+	history.Ignore:      "Go on, even if it acts twice",
 }
 
 // rewindGuard reads the point and the decisions of a rewind. Each choice is a parameter with the names of steps.
@@ -71,8 +71,8 @@ func (v *visit) decided(unused []history.Decision) (all []decided) {
 		all = append(all, decided{Step: "Step " + g.From, link: link{"Rewind from here", v.With("from", "")}})
 	}
 	for i, d := range g.Decisions {
-		text, others := choiceTexts[d.Choice], slices.Concat(g.Decisions[:i], g.Decisions[i+1:])
-		all = append(all, decided{link{text.button, v.withDecisions(others)}, d.Step, slices.Contains(unused, d)})
+		others := slices.Concat(g.Decisions[:i], g.Decisions[i+1:])
+		all = append(all, decided{link{choiceButtons[d.Choice], v.withDecisions(others)}, d.Step, slices.Contains(unused, d)})
 	}
 	return all
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
+	"github.com/reprise-run/reprise/internal/bulkview"
 )
 
 // pageRows is how many rows a page of a list has.
@@ -30,6 +31,8 @@ type instances struct {
 	Statuses []statusCount
 	Total    int64
 	Counted  bool
+	// Nothing is what to say if the filter fits nothing.
+	Nothing string
 	// Newer are the instances that have begun since the page was opened.
 	Newer client.Page
 	// Children are those of the row that is unfolded.
@@ -54,6 +57,9 @@ func loadInstances(ctx context.Context, v *visit) (_ any, err error) {
 	l.Statuses, l.Total = statusCounts(counts)
 	if err := l.readRows(ctx, v); err != nil {
 		return nil, err
+	}
+	if l.Filtered && len(l.Instances) == 0 && l.Cursor == "" {
+		l.Nothing = bulkview.NothingFits(ctx, v.client, l.Filter)
 	}
 	if err := v.findParents(ctx, l.Instances); err != nil {
 		return nil, err

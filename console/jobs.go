@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkview"
 )
 
 // job is a row of the newest jobs.
@@ -70,7 +71,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		p.showRewinds(v, job, change)
 	}
 	if n == 0 {
-		p.Refusal = fmt.Sprintf("There is no instance with %s.", selects)
+		p.Refusal = sentence(bulkview.NothingFits(ctx, v.client, fitting))
 	}
 	p.do = func() (string, error) {
 		_, _, err := v.client.StartJob(ctx, fitting, change, client.Exactly(int(n)), client.RepeatAllSteps()) // the dialog has said so

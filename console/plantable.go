@@ -1,6 +1,8 @@
 package console
 
 import (
+	"slices"
+
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/rewindways"
 )
@@ -13,7 +15,8 @@ type planTable struct {
 	Summed, Urgent bool
 	Recorded       bool // see [history.Plan]
 
-	dialog  *visit // to which the buttons lead
+	dialog  *visit                // to which the buttons lead
+	steps   []history.PlannedStep // of the whole plan, without choices
 	offered map[history.Decision]bool
 }
 
@@ -26,13 +29,17 @@ type planRow struct {
 	parked    bool
 }
 
-func newPlanTable(dialog *visit) *planTable {
-	return &planTable{dialog: dialog, offered: map[history.Decision]bool{}}
+func newPlanTable(dialog *visit, plan *history.Plan) *planTable {
+	t := &planTable{dialog: dialog, steps: slices.Clone(plan.Steps), offered: map[history.Decision]bool{}}
+	for i := range t.steps {
+		t.steps[i].Choices = nil
+	}
+	return t
 }
 
 // tableOf returns the table for the instance of a dialog.
 func tableOf(dialog *visit, plan *history.Plan) *planTable {
-	t := newPlanTable(dialog)
+	t := newPlanTable(dialog, plan)
 	t.Recorded = plan.Recorded
 	t.More, t.Urgent = int64(plan.MoreSteps), plan.Stage == history.PlanParked && len(dialog.decided(nil)) == 0
 	for _, s := range plan.Steps {
@@ -47,14 +54,17 @@ func tableOf(dialog *visit, plan *history.Plan) *planTable {
 	return t
 }
 
-// add adds a row with its buttons. A decision is for all steps with a name, so only the first of them offers it.
+// add adds the row of the plan's next step, with its buttons. A decision is for all steps with a name, so only the
+// first of them offers it.
 func (t *planTable) add(r planRow) {
-	guard := t.dialog.rewindGuard()
-	for _, c := range r.Choices {
-		d := history.Decision{Choice: c, Step: r.Name}
-		if text, known := choiceTexts[c]; known && !t.offered[d] && !guard.Chooses(c, r.Number, r.Name) {
+	// Every row has its buttons, also before the run parks. So ask as for a parked run in which only this step has choices.
+	only := &history.Plan{Stage: history.PlanParked, Steps: slices.Clone(t.steps)}
+	only.Steps[len(t.Rows)].Choices = r.Choices
+	for _, w := range (rewindways.Way{Change: history.Change{Guard: t.dialog.rewindGuard()}}).Decisions(only) {
+		all := w.Change.Guard.Decisions
+		if d := all[len(all)-1]; !t.offered[d] {
 			t.offered[d] = true
-			r.Decisions = append(r.Decisions, option{link{text.button, t.dialog.withDecisions(guard.With(d).Decisions)}, text.effect})
+			r.Decisions = append(r.Decisions, option{link{choiceButtons[d.Choice], t.dialog.withDecisions(all)}, w.Text() + "."})
 		}
 	}
 	t.Rows = append(t.Rows, r)

@@ -31,12 +31,13 @@ func TestCommandAndConsoleSayTheSame(t *testing.T) {
 	c := orPanic(client.Dial([]string{os.Getenv("REPRISE_ADDRESS")}))
 	defer c.Close()
 	site := console.New(c)
-	dialog := func(query string) string {
-		r, w := httptest.NewRequest(http.MethodGet, "http://localhost/act?"+query, nil), httptest.NewRecorder()
+	view := func(path string) string {
+		r, w := httptest.NewRequest(http.MethodGet, "http://localhost/"+path, nil), httptest.NewRecorder()
 		r.RemoteAddr = "127.0.0.1:1"
 		site.ServeHTTP(w, r)
 		return w.Body.String()
 	}
+	dialog := func(query string) string { return view("act?" + query) }
 	for _, dry := range []struct{ command, dialog, has string }{
 		{"rewind declined1", "action=rewind&id=declined1", "goes back"},
 		{"rewind wires1", "action=rewind&id=wires1", "at most once"},
@@ -93,6 +94,24 @@ func TestCommandAndConsoleSayTheSame(t *testing.T) {
 	s.says(cli.ExitOK, "schedule backfill nightly 2020-01-01 2020-01-03 --dry-run", waits, end)
 	if page := dialog("action=backfill&schedule=nightly&from=2020-01-01&to=2020-01-03"); !strings.Contains(page, waits) || !strings.Contains(page, end) {
 		t.Errorf("the dialog of a backfill: %s", page)
+	}
+	s.says(cli.ExitOK, "schedule create slow --every 1d --start unbound --overlap queue --missed all")
+	s.says(cli.ExitOK, "schedule trigger slow", "!has not ended")
+	for _, same := range []struct{ command, view, text string }{
+		{"schedule show slow", "schedule?name=slow", "he new run waits"},
+		{"schedule show slow", "schedule?name=slow", "run, one after the other"},
+		{"schedule trigger slow", "act?action=trigger&schedule=slow", "has not ended, so the new run waits"},
+		{"list --name ordr", "instances?name=ordr", "similar names are order"},
+		{"purge --name ordr --dry-run", "act?action=purge&name=ordr", "similar names are order"},
+		{"rewind --name order --dry-run", "act?action=rewind&name=order", "such as a second payment"},
+	} {
+		if s.says(cli.ExitOK, same.command, same.text); !strings.Contains(view(same.view), same.text) {
+			t.Errorf("%s lacks %q: %s", same.view, same.text, view(same.view))
+		}
+	}
+	s.says(cli.ExitOK, "schedule pause nightly --reason audit")
+	if page := dialog("action=pause&schedule=nightly"); strings.Contains(page, `id="refusal"`) {
+		t.Errorf("only the console refuses another reason for a pause: %s", page)
 	}
 	s.says(cli.ExitOK, "purge declined1", "Nothing is written to the archive", "!for good")
 	s.says(cli.ExitOK, "purge --name order --yes", "Nothing is written to the archive")

@@ -31,7 +31,7 @@ var layers = []layer{
 	{name: "wire", on: "api", packages: "api/durabletask api/historyfile api/reprisev1 internal/workerconn internal/wire internal/wiretext internal/workerwire"},
 	{name: "authoring", on: "engine utilities", packages: ". durablehttp encryption oldruns internal/replay internal/sameinput"},
 	{name: "runtime", on: "authoring wire", packages: "internal/declared internal/executor internal/goworker internal/streambuf"},
-	{name: "client", on: "authoring wire", packages: "client/... console/... otelreprise outbox/... preflight sse"},
+	{name: "client", on: "authoring wire", packages: "client/... console/... internal/bulkview otelreprise outbox/... preflight sse"},
 	{name: "worker", on: "client runtime", packages: "worker/..."},
 	{name: "node", on: "leader log runtime schemas", packages: "cluster/..."},
 	{name: "service", on: "node worker", packages: "backup/... embedded/... reprisetest/... internal/roster internal/settings"},

@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkview"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/reason"
 )
@@ -92,7 +93,7 @@ If there are more, --cursor shows the next ones; keep the filters the same.`,
 				return printListJSON(out, page, watch)
 			}
 			if len(page.Instances) == 0 && cursor == "" && !watch {
-				noteNothing(ctx, p, c, &t, filter)
+				p.Note("%s", bulkview.NothingFits(ctx, c, filter))
 			}
 			if err := printList(out, page.Instances, filter, showTags); err != nil {
 				return err
@@ -247,7 +248,7 @@ and IDs. Use the text of a group as --failure to list or to change its orchestra
 			return err
 		}
 		if t.Output == "table" && (len(counts) == 0 || by == "" && counts[""] == 0) {
-			noteNothing(ctx, p, c, &t, filter)
+			p.Note("%s", bulkview.NothingFits(ctx, c, filter))
 		}
 		if by == "" {
 			counts = map[string]int64{"total": counts[""]}

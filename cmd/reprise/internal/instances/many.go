@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
+	"github.com/reprise-run/reprise/internal/bulkview"
 	"github.com/reprise-run/reprise/internal/chans"
 )
 
@@ -123,7 +124,7 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 		if err != nil {
 			return err
 		}
-		lost = cli.Suffix(": ", countsText(counts))
+		lost = cli.Suffix(": ", bulkview.CountsText(counts))
 		job, err := previewJob(ctx, c, filter, change)
 		if err != nil {
 			return err
@@ -146,7 +147,7 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 		return err
 	}
 	if matched == 0 {
-		noteNothing(ctx, p, c, t, filter)
+		p.Note("%s", bulkview.NothingFits(ctx, c, filter))
 	}
 	p.Note("job %s: %s %d orchestrations%s", id, change.Action, matched, lost)
 	job, err := awaitJob(ctx, p, c, id)
@@ -237,7 +238,7 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 		return cli.WriteJSON(p.Stdout, list, true)
 	}
 	if total == 0 {
-		noteNothing(ctx, p, c, t, f)
+		p.Note("%s", bulkview.NothingFits(ctx, c, f))
 	}
 	if err := printList(p.Stdout, page.Instances, f, len(f.Where) > 0); err != nil {
 		return err
@@ -251,7 +252,7 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	}
 	noteConsequences(p, job)
 	if list.Sagas != nil {
-		return printPlans(p, list.Sagas, change)
+		return printPlans(p, job, change)
 	}
 	return nil
 }

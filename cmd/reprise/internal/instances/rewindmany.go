@@ -12,18 +12,14 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkview"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
 // printPlans shows the summed plans of a bulk rewind. They go to standard error, because the output is a list.
-func printPlans(p *cli.Program, n *api.RewindSummary, change client.Change) error {
-	if n.Undone > 0 && change.Undone.Choice() == "" {
-		p.Note("choose with --undone redo or --undone keep")
-	}
-	if n.NeedRepeats > 0 {
-		p.Note("to allow repeats, add --allow-repeats")
-	}
+func printPlans(p *cli.Program, job api.JobPreview, change client.Change) error {
+	n := job.Rewinds
 	w := tabwriter.NewWriter(p.Stderr, 0, 0, 2, ' ', 0)
 	for i, g := range n.Steps {
 		if i == 0 {
@@ -33,6 +29,13 @@ func printPlans(p *cli.Program, n *api.RewindSummary, change client.Change) erro
 	}
 	if n.MoreSteps > 0 {
 		cli.Printf(w, "and %d more\n", n.MoreSteps)
+	}
+	for i, way := range bulkview.OtherRewinds(job, change) {
+		if i == 0 {
+			cli.Printf(w, "\nOther ways to rewind them:\n")
+		}
+		text, flags := way.Advice()
+		cli.Printf(w, "* %s:\n    %s\n", text, shell.Join(flags))
 	}
 	var ways []rewindways.Way
 	if n.MayPark+n.Objected > n.Objections[history.ObjectionParent] { // otherwise all is decided
