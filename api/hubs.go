@@ -20,6 +20,10 @@ var (
 		Name: "SetTaskHub", Need: AdminOfAll, Effect: Deletes,
 		Summary: "Changes the settings of a task hub. A shorter retention purges older instances at once.",
 	})
+	PreviewTaskHub = declare[SetTaskHubParams, TaskHubPreview](Operation{
+		Name: "PreviewTaskHub", Need: ReaderOfAll, Slow: true,
+		Summary: "Says what SetTaskHub would delete with the same request, and changes nothing.",
+	})
 	DeleteTaskHub = declare[TaskHubName, None](Operation{
 		Name: "DeleteTaskHub", Need: AdminOfAll, Effect: Deletes,
 		Summary: "Begins to end and delete everything in a task hub.",
@@ -29,7 +33,7 @@ var (
 		Name: "ListReleases", Need: Reader, Slow: true,
 		Summary: "Describes the releases of the Go workers of a task hub, and its canary.",
 	})
-	SetCanary = declare[CanaryParams, None](Operation{
+	SetCanary = declare[CanaryParams, CanaryChange](Operation{
 		Name: "SetCanary", Need: Operator, Effect: Changes,
 		Summary: "Gives a release of the Go workers a share of the new runs, or changes that share.",
 	})
@@ -37,15 +41,15 @@ var (
 		Name: "EndCanary", Need: Operator, Effect: Changes,
 		Summary: "Lets all releases take all runs again.",
 	})
-	WithdrawRelease = declare[ReleaseName, None](Operation{
+	WithdrawRelease = declare[ReleaseName, ReleaseChange](Operation{
 		Name: "WithdrawRelease", Need: Operator, Effect: Changes,
 		Summary: "Takes all work from the Go workers of a release. Its runs wait.",
 	})
-	ReadmitRelease = declare[ReleaseName, None](Operation{
+	ReadmitRelease = declare[ReleaseName, ReleaseChange](Operation{
 		Name: "ReadmitRelease", Need: Operator, Effect: Changes,
 		Summary: "Lets a withdrawn release take work again.",
 	})
-	MoveRuns = declare[ReleaseName, None](Operation{
+	MoveRuns = declare[ReleaseName, ReleaseChange](Operation{
 		Name: "MoveRuns", Need: Operator, Effect: Deletes,
 		Summary: "Withdraws a release, and lets other releases take its runs with the inputs that it has made.",
 	})
@@ -87,7 +91,7 @@ type TaskHubName struct {
 	TaskHub history.TaskHub `json:"taskHub"`
 }
 
-// SetTaskHubParams is the request of [SetTaskHub]. It has either TaskHub or Others, and either Settings or Reset.
+// SetTaskHubParams is the request of [SetTaskHub] and [PreviewTaskHub]. It has either TaskHub or Others, and either Settings or Reset.
 type SetTaskHubParams struct {
 	TaskHub history.TaskHub `json:"taskHub,omitempty"`
 	// Others stands for all task hubs without settings of their own.
@@ -104,6 +108,29 @@ type SetTaskHubParams struct {
 	KeepLess bool `json:"keepLess,omitempty"`
 }
 
+// TaskHubPreview is the answer of [PreviewTaskHub].
+type TaskHubPreview struct {
+	// Consequences say, for people, for how long instances would stay, and how many that deletes.
+	Consequences []string `json:"consequences,omitempty"`
+	// Losses say in which ways a task hub that is not empty would keep less. A person should confirm them.
+	Losses []string `json:"losses,omitempty"`
+	// Deletions have the numbers that the consequences name.
+	Deletions []Deletion `json:"deletions,omitempty"`
+	// Incomplete is set if a count has not come to its end. A consequence says why.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// Deletion counts what a shorter retention deletes in one task hub.
+type Deletion struct {
+	TaskHub history.TaskHub `json:"taskHub"`
+	// Field names the setting, such as retain_failed. For retain_entities, the numbers are upper bounds.
+	Field history.HubField `json:"field"`
+	// Now counts those whose time is over.
+	Now int64 `json:"now"`
+	// Soon counts those whose time ends within an hour.
+	Soon int64 `json:"soon"`
+}
+
 // CanaryParams is the request of [SetCanary].
 type CanaryParams struct {
 	// Release names the release, as a list of workers does. Its workers need not be connected yet.
@@ -111,7 +138,22 @@ type CanaryParams struct {
 	// Percent is its share of the new runs, from 0 to 100.
 	Percent float64 `json:"percent"`
 	// AutoStop sets the share to 0 when its runs fail clearly more often than those of other releases.
-	AutoStop bool `json:"autoStop,omitempty"`
+	// Without it, a release that is the canary already keeps its choice, and any other gets true.
+	AutoStop *bool `json:"autoStop,omitempty"`
+}
+
+// CanaryChange is the answer of [SetCanary].
+type CanaryChange struct {
+	// Canary is the canary after the change.
+	Canary history.Canary `json:"canary"`
+	// Warning says, for people, that no worker of the release is connected. The canary is set all the same.
+	Warning string `json:"warning,omitempty"`
+}
+
+// ReleaseChange is the answer of [WithdrawRelease], [ReadmitRelease] and [MoveRuns].
+type ReleaseChange struct {
+	// Warning says, for people, that no worker of the release is connected. The change is made all the same.
+	Warning string `json:"warning,omitempty"`
 }
 
 // ReleaseName is a request that only names a release of the Go workers.

@@ -53,7 +53,7 @@ func (c *Client) Releases(ctx context.Context) (history.Releases, error) {
 // SetCanary gives a release of the Go workers a share of the new runs of the task hub, or changes that share. Its
 // workers need not be connected yet. Errors: [ErrInvalid]; [ErrRefused] as for [Client.EndCanary], if it replaces another.
 func (c *Client) SetCanary(ctx context.Context, canary history.Canary) error {
-	_, err := Do(ctx, c, api.SetCanary, api.CanaryParams{Release: canary.Release, Percent: canary.Percent, AutoStop: canary.AutoStop})
+	_, err := Do(ctx, c, api.SetCanary, api.CanaryParams{Release: canary.Release, Percent: canary.Percent, AutoStop: &canary.AutoStop})
 	return err
 }
 

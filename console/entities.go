@@ -40,20 +40,25 @@ func planExpiry(ctx context.Context, v *visit) (*plan, error) {
 		return p, nil
 	}
 	var s history.HubSettings
-	p.Consequences = []string{"Entities stay until somebody deletes them."}
 	if _, err := parse.Word(text, "forever"); err != nil {
 		if s.Retain.Entities, err = parse.Duration(text); err != nil || s.Retain.Entities == 0 || s.Check() != nil {
 			return nil, badInput("expiry %.40q: want a time such as 36h or 30d, or forever", text)
 		}
-		p.Danger, p.Consequences = true, []string{
-			fmt.Sprintf("Deletes each entity of the task hub %q that has been idle for %s, also those that exist now.", v.Hub(), duration(s.Retain.Entities)),
-			"Schedules stay, and so does an entity that is locked, or has failed signals or operations to run.",
-		}
+		p.Danger = true
 	}
 	p.do = func() (string, error) {
 		return p.Back, v.client.SetTaskHub(ctx, v.Hub(), &s, history.HubRetainEntities)
 	}
-	return p, nil
+	if v.roleRefusal(p) != "" { // the dialog says so
+		return p, nil
+	}
+	preview, err := client.Do(ctx, v.client, api.PreviewTaskHub, api.SetTaskHubParams{
+		TaskHub: v.Hub(), Settings: (*api.HubSettings)(&s), Fields: []history.HubField{history.HubRetainEntities},
+	})
+	for _, consequence := range preview.Consequences {
+		p.Consequences = append(p.Consequences, sentence(consequence))
+	}
+	return p, err
 }
 
 // entity answers: what is its state, and who holds it?

@@ -2,7 +2,10 @@ package console
 
 import (
 	"context"
+	"fmt"
 
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/fleet"
 )
@@ -36,19 +39,20 @@ func planCanary(ctx context.Context, v *visit) (*plan, error) {
 		"The release gets this share of the new runs. With 0, it gets none.",
 		"A run stays with the release that began it, until the workers of that release have been gone for a minute.",
 	}
-	c := history.Canary{Release: history.ReleaseName(v.Get("release")), AutoStop: true}
-	if c.Release == old.Release && old.IsSet() {
-		c.AutoStop = old.AutoStop
-	}
-	if c.AutoStop {
+	if old.IsSet() && !old.AutoStop {
+		p.Consequences = append(p.Consequences, fmt.Sprintf("The canary %s does not stop itself, also with another share. Any other release does if it fails clearly more often than the others.", old.Release))
+	} else {
 		p.Consequences = append(p.Consequences, "The canary stops itself if it fails clearly more often than the others.")
 	}
 	p.Fields = []field{{"percent", "Percent of the new runs", "10"}, {"release", "Release", "v2"}}
-	p.do = func() (_ string, err error) {
-		if c.Percent, err = fleet.ParseShare(v.Get("percent")); err != nil {
+	p.do = func() (string, error) {
+		percent, err := fleet.ParseShare(v.Get("percent"))
+		if err != nil {
 			return "", inputError{err}
 		}
-		return p.Back, v.client.SetCanary(ctx, c)
+		change, err := client.Do(ctx, v.client, api.SetCanary, api.CanaryParams{Release: history.ReleaseName(v.Get("release")), Percent: percent})
+		p.warn(change.Warning)
+		return p.Back, err
 	}
 	return p, nil
 }
@@ -61,16 +65,27 @@ func planWithdrawal(ctx context.Context, v *visit) *plan {
 		"Its runs wait until you move them. Runs that began under old rules move at once.",
 		"A call that moves keeps its input, so that must mean the same to the other releases.",
 	}
-	change := v.client.WithdrawRelease
+	op := api.WithdrawRelease
 	switch v.Get("action") {
 	case "move-runs":
-		p.Verb, change = "Move runs", v.client.MoveRuns
+		p.Verb, op = "Move runs", api.MoveRuns
 		p.Consequences[1] = "Other releases take all its runs, also those that you rewind later."
 		p.Consequences = append(p.Consequences, "After a move, runs drop the fields of new messages that only this release declares.")
 	case "readmit":
-		p.Verb, change = "Readmit", v.client.ReadmitRelease
+		p.Verb, op = "Readmit", api.ReadmitRelease
 		p.Consequences = []string{"Its workers get work again. A canary does not get its share back.", "If runs wait for it, first make it the canary with a share of 0, or move them."}
 	}
-	p.do = func() (string, error) { return p.Back, change(ctx, v.Get("release")) }
+	p.do = func() (string, error) {
+		change, err := client.Do(ctx, v.client, op, api.ReleaseName{Release: v.Get("release")})
+		p.warn(change.Warning)
+		return p.Back, err
+	}
 	return p
+}
+
+// warn shows the warning of an answer, if it has one.
+func (p *plan) warn(warning string) {
+	if warning != "" {
+		p.Done = sentence(warning)
+	}
 }

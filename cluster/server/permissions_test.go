@@ -179,6 +179,7 @@ const mayCall = `
 /reprise.v1.Operations/DescribeCluster           read operate administer elsewhere root node
 /reprise.v1.Operations/SafeToStop                read operate administer elsewhere root node
 /reprise.v1.Operations/ListTaskHubs              root node
+/reprise.v1.Operations/PreviewTaskHub            root node
 /reprise.v1.Operations/SetTaskHub                root node
 /reprise.v1.Operations/DeleteTaskHub             root node
 /reprise.v1.Operations/CreateCluster             root node

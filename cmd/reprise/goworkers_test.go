@@ -83,7 +83,7 @@ func TestGoWorkersAreShown(t *testing.T) {
 	for _, wrong := range []string{"canary", "canary 1.8", "canary 1.8 101", "canary 1.8 NaN", "canary 1.8 5 --end"} {
 		exits(t, cli.ExitUsage, wrong+" --address "+address)
 	}
-	visitConsole(t, c, http.StatusSeeOther, "act", url.Values{"action": {"canary"}, "release": {"1.8"}, "percent": {"30"}})
+	visitConsole(t, c, http.StatusOK, "act", url.Values{"action": {"canary"}, "release": {"1.8"}, "percent": {"30"}})
 	for view, want := range map[string][]string{
 		"releases":       {"The canary 1.8 gets 30%", "No: it has open runs", "End the canary"},
 		"":               {"Go workers</a>: 1 of release 1.7 with gpu=yes"},
@@ -95,11 +95,15 @@ func TestGoWorkersAreShown(t *testing.T) {
 		console.New(c).ServeHTTP(w, r)
 		hasWords(t, html.UnescapeString(w.Body.String()), want...)
 	}
+	output("canary 1.8 20 --auto-stop=false")
+	if got := output("canary 1.8 40"); !strings.Contains(got, "gets 40%") || strings.Contains(got, "stops itself") {
+		t.Errorf("another share of a canary that does not stop itself: %s", got)
+	}
 	hasWords(t, output("canary --end"), "There is no canary")
 
 	exits(t, cli.ExitUsage, "withdraw --address "+address)
 	hasWords(t, output("withdraw 1.8"), "The release 1.8 is withdrawn", `no worker of release "1.8" is connected`)
-	visitConsole(t, c, http.StatusSeeOther, "act", url.Values{"action": {"withdraw"}, "release": {"1.9\u00a0"}})
+	visitConsole(t, c, http.StatusOK, "act", url.Values{"action": {"withdraw"}, "release": {"1.9\u00a0"}})
 	exits(t, cli.ExitUsage, "withdraw 1.8 --move --undo --address "+address)
 	if got := output("withdraw 1.8 --move"); !strings.Contains(got, "other releases take its runs") || strings.Contains(got, "no worker") {
 		t.Errorf("the move from a withdrawn release: %s", got)

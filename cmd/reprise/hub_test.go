@@ -41,6 +41,7 @@ func (b *hubBackend) bindHubs(h api.Handlers) {
 		defer b.mu.Unlock()
 		return api.TaskHubList{TaskHubs: []api.TaskHub{{Settings: b.others}, orders}}, nil
 	})
+	answers(h, api.PreviewTaskHub, func(api.SetTaskHubParams) (api.TaskHubPreview, error) { return api.TaskHubPreview{}, nil })
 	answers(h, api.SetTaskHub, func(r api.SetTaskHubParams) (api.None, error) {
 		if r.Settings != nil {
 			r.Settings.PlainArchive = r.PlainArchive

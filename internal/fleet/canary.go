@@ -38,15 +38,20 @@ func CanaryState(c history.Canary) string {
 }
 
 // Misnamed warns if the canary has no workers, but a release with nearly its name has. Otherwise it returns "".
-func Misnamed(r history.Releases) (warning string) {
+func Misnamed(r history.Releases) string {
 	var connected []string
 	for _, u := range r.All {
 		if u.Workers > 0 {
 			connected = append(connected, u.Release)
 		}
 	}
-	if meant := Meant(r.Canary.Release, connected); meant != "" {
-		warning = fmt.Sprintf("the workers of %q are not part of the canary %q; if they should be, set it with their name", meant, r.Canary.Release)
+	return MisnamedAmong(r.Canary.Release, connected)
+}
+
+// MisnamedAmong is [Misnamed] for the name of a canary, and those of the releases that have workers.
+func MisnamedAmong(canary string, connected []string) (warning string) {
+	if meant := Meant(canary, connected); meant != "" {
+		warning = fmt.Sprintf("the workers of %q are not part of the canary %q; if they should be, set it with their name", meant, canary)
 	}
 	return warning
 }

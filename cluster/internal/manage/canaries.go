@@ -9,7 +9,9 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
+	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/fleet"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition"
@@ -48,6 +50,30 @@ func (hs *Hubs) SetCanary(ctx context.Context, hub history.TaskHub, c history.Ca
 		}
 		return hs.control.AskToSetCanary(ctx, to, cluster, hub, c)
 	})
+}
+
+// changeCanary is [Hubs.SetCanary] with the default and the warning of [api.SetCanary].
+func (hs *Hubs) changeCanary(ctx context.Context, hub history.TaskHub, r api.CanaryParams) (api.CanaryChange, error) {
+	c, name := history.Canary{Release: r.Release, Percent: r.Percent, AutoStop: true}, history.ReleaseName(r.Release)
+	if err := c.Check(); err != nil { // also without a release, which must not end the canary
+		return api.CanaryChange{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
+	}
+	if r.AutoStop != nil {
+		c.AutoStop = *r.AutoStop
+	} else if err := hs.admin.fetchNewestLayout(ctx); err != nil {
+		return api.CanaryChange{}, fmt.Errorf("%w: read the canary: %w", rpc.ErrUnavailable, err)
+	} else if old := hs.layouts.Hub(hub).Canary; old.Release == name {
+		c.AutoStop = old.AutoStop
+	}
+	if err := hs.SetCanary(ctx, hub, c); err != nil {
+		return api.CanaryChange{}, err
+	}
+	connected := hs.hosts.ConnectedReleases(hub)
+	warning := fleet.MisnamedAmong(name, connected)
+	if warning == "" && !slices.Contains(connected, name) {
+		warning = fmt.Sprintf("the canary is set, but no worker of release %q is connected yet; start its workers with worker.WithProgram(%[1]q)", name)
+	}
+	return api.CanaryChange{Canary: hs.layouts.Hub(hub).Canary, Warning: warning}, nil
 }
 
 // keptRunPages bounds the search of [Hubs.findKeptRun], which begins with the newest runs.

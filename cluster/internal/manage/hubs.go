@@ -312,16 +312,24 @@ func (hs *Hubs) checkPlainArchive(ctx context.Context, name history.TaskHub, nex
 	return nil
 }
 
-// checkLosses refuses a change after which a task hub keeps less, unless its caller has chosen that.
-func (hs *Hubs) checkLosses(ctx context.Context, r api.SetTaskHubParams) (err error) {
-	if r.KeepLess {
-		return nil
+// checkHubChange refuses a request that does not say clearly what it changes.
+func checkHubChange(r api.SetTaskHubParams) error {
+	switch {
+	case r.Others == (r.TaskHub != ""):
+		return fmt.Errorf("%w: give either taskHub or others", api.ErrInvalid)
+	case r.Reset == (r.Settings != nil):
+		return fmt.Errorf("%w: give either settings or reset", api.ErrInvalid)
 	}
+	return nil
+}
+
+// settingsAround returns the settings before and after a change that has passed [checkHubChange].
+func (hs *Hubs) settingsAround(ctx context.Context, r api.SetTaskHubParams) (before, next history.HubSettings, err error) {
 	if err := hs.router.AwaitLayout(ctx); err != nil {
-		return err
+		return before, next, err
 	}
 	_ = hs.admin.fetchNewestLayout(ctx) // as for TaskHub
-	before, next := hs.layouts.Hub(r.TaskHub), hs.layouts.Current().OtherHubs
+	before, next = hs.layouts.Hub(r.TaskHub), hs.layouts.Current().OtherHubs
 	switch {
 	case r.Reset && r.Others:
 		next = history.HubSettings{}
@@ -330,8 +338,20 @@ func (hs *Hubs) checkLosses(ctx context.Context, r api.SetTaskHubParams) (err er
 		next = history.HubSettings(*r.Settings)
 	default:
 		if next, err = before.With(history.HubSettings(*r.Settings), r.Fields...); err != nil {
-			return fmt.Errorf("%w: %w", api.ErrInvalid, err)
+			return before, next, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 		}
+	}
+	return before, next, nil
+}
+
+// checkLosses refuses a change after which a task hub keeps less, unless its caller has chosen that.
+func (hs *Hubs) checkLosses(ctx context.Context, r api.SetTaskHubParams) error {
+	if r.KeepLess {
+		return nil
+	}
+	before, next, err := hs.settingsAround(ctx, r)
+	if err != nil {
+		return err
 	}
 	if losses := next.Losses(before); len(losses) > 0 {
 		return fmt.Errorf("%w: it would %s; times are nanoseconds, and without fields all settings are replaced; set keepLess if you mean that",

@@ -22,13 +22,8 @@ func (m *Rooms) bindHubs(h api.Handlers) {
 		return api.TaskHubList{TaskHubs: all}, err
 	})
 	bindChange(h, api.SetTaskHub, func(ctx context.Context, _ api.Call, r api.SetTaskHubParams) error {
-		switch {
-		case r.Others == (r.TaskHub != ""):
-			return fmt.Errorf("%w: give either taskHub or others", api.ErrInvalid)
-		case r.Reset == (r.Settings != nil):
-			return fmt.Errorf("%w: give either settings or reset", api.ErrInvalid)
-		case !r.Reset && hasUnnamedSettings(r):
-			return fmt.Errorf("%w: settings has a value that fields does not name; name it, or leave it out", api.ErrInvalid)
+		if err := checkHubChange(r); err != nil {
+			return err
 		}
 		if err := m.Hubs.checkLosses(ctx, r); err != nil {
 			return err
@@ -39,6 +34,9 @@ func (m *Rooms) bindHubs(h api.Handlers) {
 		settings := history.HubSettings(*r.Settings)
 		settings.Deleted, settings.Canary, settings.PlainArchive = false, history.Canary{}, r.PlainArchive
 		return m.Hubs.SetTaskHub(ctx, r.TaskHub, &settings, r.Fields...)
+	})
+	api.Bind(h, api.PreviewTaskHub, func(ctx context.Context, _ api.Call, r api.SetTaskHubParams) (api.TaskHubPreview, error) {
+		return m.Hubs.previewChange(ctx, r)
 	})
 	bindChange(h, api.DeleteTaskHub, func(ctx context.Context, _ api.Call, r api.TaskHubName) error {
 		return m.Hubs.DeleteTaskHub(ctx, r.TaskHub)
@@ -58,24 +56,20 @@ func (m *Rooms) bindReleases(h api.Handlers) {
 		r.All = notNull(r.All)
 		return r, err
 	})
-	bindChange(h, api.SetCanary, func(ctx context.Context, c api.Call, r api.CanaryParams) error {
-		canary := history.Canary{Release: r.Release, Percent: r.Percent, AutoStop: r.AutoStop}
-		if err := canary.Check(); err != nil { // the zero value would end the canary
-			return fmt.Errorf("%w: %w", api.ErrInvalid, err)
-		}
-		return m.Hubs.SetCanary(ctx, c.Hub, canary)
+	api.Bind(h, api.SetCanary, func(ctx context.Context, c api.Call, r api.CanaryParams) (api.CanaryChange, error) {
+		return m.Hubs.changeCanary(ctx, c.Hub, r)
 	})
 	bindChange(h, api.EndCanary, func(ctx context.Context, c api.Call, _ api.None) error {
 		return m.Hubs.SetCanary(ctx, c.Hub, history.Canary{})
 	})
-	bindChange(h, api.WithdrawRelease, func(ctx context.Context, c api.Call, r api.ReleaseName) error {
-		return m.Hubs.WithdrawRelease(ctx, c.Hub, r.Release, false)
+	api.Bind(h, api.WithdrawRelease, func(ctx context.Context, c api.Call, r api.ReleaseName) (api.ReleaseChange, error) {
+		return m.Hubs.changeRelease(ctx, c.Hub, r.Release, false, false)
 	})
-	bindChange(h, api.ReadmitRelease, func(ctx context.Context, c api.Call, r api.ReleaseName) error {
-		return m.Hubs.WithdrawRelease(ctx, c.Hub, r.Release, true)
+	api.Bind(h, api.ReadmitRelease, func(ctx context.Context, c api.Call, r api.ReleaseName) (api.ReleaseChange, error) {
+		return m.Hubs.changeRelease(ctx, c.Hub, r.Release, true, false)
 	})
-	bindChange(h, api.MoveRuns, func(ctx context.Context, c api.Call, r api.ReleaseName) error {
-		return m.Hubs.MoveRuns(ctx, c.Hub, r.Release)
+	api.Bind(h, api.MoveRuns, func(ctx context.Context, c api.Call, r api.ReleaseName) (api.ReleaseChange, error) {
+		return m.Hubs.changeRelease(ctx, c.Hub, r.Release, false, true)
 	})
 }
 

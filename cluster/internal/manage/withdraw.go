@@ -3,6 +3,7 @@ package manage
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
@@ -20,6 +21,17 @@ func (hs *Hubs) WithdrawRelease(ctx context.Context, hub history.TaskHub, releas
 // MoveRuns is [Hubs.WithdrawRelease], and also lets other releases take the runs that would wait for this one.
 func (hs *Hubs) MoveRuns(ctx context.Context, hub history.TaskHub, release string) error {
 	return hs.withdraw(ctx, hub, release, false, true)
+}
+
+// changeRelease is [Hubs.withdraw] with a warning if the name of the release may be wrong.
+func (hs *Hubs) changeRelease(ctx context.Context, hub history.TaskHub, release string, undo, move bool) (change api.ReleaseChange, err error) {
+	name := history.ReleaseName(release)
+	known := (undo || move) && hs.hosts.IsWithdrawn(hub, name) // then its workers are usually stopped
+	connected := slices.Contains(hs.hosts.ConnectedReleases(hub), name)
+	if err = hs.withdraw(ctx, hub, release, undo, move); err == nil && !known && !connected {
+		change.Warning = fmt.Sprintf(`the change is made, but no worker of release %q is connected; "reprise releases" shows the names`, name)
+	}
+	return change, err
 }
 
 // withdraw withdraws a release, or with undo gives it work again. With move, other releases may take its runs.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
@@ -34,25 +35,25 @@ func wantKeyOrPlain(what string) error {
 }
 
 // chooseKeys completes a change with --encrypt-to or --plain. A new archive needs one of them, unless the task hub has keys.
-func (change hubChange) chooseKeys(ctx context.Context, c *client.Client, encryptTo []string, plain bool) error {
-	if change.settings == nil {
+func chooseKeys(ctx context.Context, c *client.Client, change api.SetTaskHubParams, encryptTo []string) error {
+	if change.Settings == nil {
 		return nil
 	}
 	keys, err := publicKeys(encryptTo)
-	change.settings.EncryptTo, change.settings.PlainArchive = strings.Join(keys, " "), plain
+	change.Settings.EncryptTo = strings.Join(keys, " ")
 	switch {
 	case err != nil:
 		return err
-	case slices.Contains(change.fields, history.HubEncryptTo):
-		if plain == (len(keys) > 0) {
+	case slices.Contains(change.Fields, history.HubEncryptTo):
+		if change.PlainArchive == (len(keys) > 0) {
 			return wantKeyOrPlain("archive")
 		}
 		return nil
-	case change.settings.Archive == "":
+	case change.Settings.Archive == "":
 		return nil
 	}
-	hub, err := hubOf(ctx, c, change.name == "")
-	if err == nil && hub.Settings.EncryptTo == "" && hub.Settings.Archive != change.settings.Archive {
+	hub, err := hubOf(ctx, c, change.Others)
+	if err == nil && hub.Settings.EncryptTo == "" && hub.Settings.Archive != change.Settings.Archive {
 		return wantKeyOrPlain("archive")
 	}
 	return err

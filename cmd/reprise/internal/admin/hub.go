@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -113,34 +114,44 @@ wait. What runs goes on.`,
 		case !inherit && len(changed) == 0:
 			return cli.Usage("name at least one setting, such as --retain-completed 30d")
 		}
-		var change hubChange
+		change := api.SetTaskHubParams{Others: others, Reset: inherit, KeepLess: true}
 		if !others {
-			change.name = history.TaskHub(t.Hub)
+			change.TaskHub = c.TaskHubName()
 		}
 		if !inherit {
-			change.settings = &s
+			change.Settings, change.PlainArchive = (*api.HubSettings)(&s), plain
 		}
 		for _, flag := range changed {
 			field := history.HubField(strings.ReplaceAll(flag.Name, "-", "_"))
 			if flag.Name == "plain" {
 				field = history.HubEncryptTo
 			}
-			change.fields = append(change.fields, field)
+			change.Fields = append(change.Fields, field)
 		}
-		if err := change.chooseKeys(ctx, c, encryptTo, plain); err != nil {
+		if err := chooseKeys(ctx, c, change, encryptTo); err != nil {
 			return err
 		}
-		if err := noteRetention(ctx, p, c, change); err != nil {
+		preview, err := client.Do(ctx, c, api.PreviewTaskHub, change)
+		switch {
+		case err == nil:
+		case dryRun || !consent.Yes || ctx.Err() != nil || errors.Is(err, client.ErrInvalid):
 			return err
+		default:
+			p.Note("it is not known what this deletes: %v", err)
+		}
+		for _, consequence := range preview.Consequences {
+			p.Note("%s", consequence)
 		}
 		if dryRun {
 			p.Note("nothing was changed")
 			return nil
 		}
-		if err := change.confirm(ctx, p, c, consent); err != nil {
-			return err
+		if len(preview.Losses) > 0 && !consent.Yes {
+			if err := consent.Ask(ctx, p, "%s", strings.Join(preview.Losses, ", and ")); err != nil {
+				return err
+			}
 		}
-		if err := c.SetTaskHub(ctx, change.name, change.settings, change.fields...); err != nil {
+		if _, err := client.Do(ctx, c, api.SetTaskHub, change); err != nil {
 			return err
 		}
 		return showHub(ctx, p, c, t.Output, others)

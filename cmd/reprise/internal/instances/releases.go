@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -63,7 +64,7 @@ The row "(others)" sums up nodes, and releases whose workers have left.`,
 func CanaryCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
 	var canary history.Canary
-	var end bool
+	var end, autoStop bool
 	cmd := &cobra.Command{
 		Use:   "canary {RELEASE PERCENT | --end}",
 		Short: "Give a release of the Go workers a share of the new runs",
@@ -93,42 +94,33 @@ it. After --end, each release takes any run that fits it.`,
 	}
 	t.Flags(cmd)
 	cmd.Flags().BoolVar(&end, "end", false, "end the canary")
-	cmd.Flags().BoolVar(&canary.AutoStop, "auto-stop", true, "set the share to 0 if the release fails clearly more often than the others")
+	cmd.Flags().BoolVar(&autoStop, "auto-stop", true, "set the share to 0 if the release fails clearly more often than the others; a change of the share keeps this choice")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) (err error) {
+		request := api.CanaryParams{Release: canary.Release, Percent: canary.Percent}
+		if cmd.Flags().Changed("auto-stop") {
+			request.AutoStop = &autoStop
+		}
+		var change api.CanaryChange
 		if end {
 			err = c.EndCanary(ctx)
 		} else {
-			err = c.SetCanary(ctx, canary)
+			change, err = client.Do(ctx, c, api.SetCanary, request)
 		}
 		if err != nil {
 			return err
+		}
+		if change.Warning != "" {
+			p.Note("%s", change.Warning)
+		}
+		if t.Output != "json" {
+			return cli.Printf(p.Stdout, "%s\n", fleet.CanaryState(change.Canary))
 		}
 		r, err := c.Releases(ctx)
 		if err != nil {
 			return err
 		}
-		r.Canary = canaryAfter(canary, r.Canary)
-		if warning := fleet.Misnamed(r); warning != "" {
-			p.Note("%s", warning)
-		} else if !end && !slices.ContainsFunc(fleet.Rows(r), func(row fleet.Row) bool { return row.Canary && row.Workers > 0 }) {
-			p.Note("the canary is set, but no worker of release %q is connected yet; start its workers with worker.WithProgram(%[1]q)", r.Canary.Release)
-		}
-		if t.Output == "json" {
-			return p.PrintJSON(r)
-		}
-		return cli.Printf(p.Stdout, "%s\n", fleet.CanaryState(r.Canary))
+		r.Canary = change.Canary // the node that was read may not have heard of the change yet
+		return p.PrintJSON(r)
 	})
 	return cmd
-}
-
-// canaryAfter returns the canary after a change. The node that was read may not have heard of the change yet.
-func canaryAfter(set, read history.Canary) history.Canary {
-	if !set.IsSet() {
-		return history.Canary{}
-	}
-	set.Release = history.ReleaseName(set.Release)
-	if read.Release == set.Release && read.Percent == set.Percent && read.AutoStop == set.AutoStop {
-		return read
-	}
-	return set
 }

@@ -2,11 +2,10 @@ package instances
 
 import (
 	"context"
-	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -48,20 +47,18 @@ Runs that began under old rules do not wait, but move at once.`,
 	cmd.Flags().BoolVar(&undo, "undo", false, "let the release take work again")
 	cmd.Flags().BoolVar(&move, "move", false, "also let other releases take all its runs")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
-		release, change, state := history.ReleaseName(args[0]), c.WithdrawRelease, "is withdrawn: its workers get no work, and its runs wait for --move or --undo. Runs that began under old rules move at once"
+		release, op, state := history.ReleaseName(args[0]), api.WithdrawRelease, "is withdrawn: its workers get no work, and its runs wait for --move or --undo. Runs that began under old rules move at once"
 		if undo {
-			change, state = c.ReadmitRelease, "is not withdrawn"
+			op, state = api.ReadmitRelease, "is not withdrawn"
 		} else if move {
-			change, state = c.MoveRuns, "is withdrawn, and other releases take its runs"
+			op, state = api.MoveRuns, "is withdrawn, and other releases take its runs"
 		}
-		known := (move || undo) && isWithdrawn(ctx, c, release) // then its workers are usually stopped
-		if err := change(ctx, release); err != nil {
+		change, err := client.Do(ctx, c, op, api.ReleaseName{Release: release})
+		if err != nil {
 			return err
 		}
-		if workers, err := c.Workers(ctx); err != nil {
-			p.Note("could not check the name of the release: %v", err)
-		} else if !known && !slices.ContainsFunc(workers, func(w history.Worker) bool { return w.Go != nil && w.Go.ShortProgram() == release }) {
-			p.Note(`no worker of release %q is connected; "reprise releases" shows the names`, release)
+		if change.Warning != "" {
+			p.Note("%s", change.Warning)
 		}
 		if t.Output == "json" {
 			return p.PrintJSON(map[string]any{"release": release, "withdrawn": !undo})
@@ -69,12 +66,4 @@ Runs that began under old rules do not wait, but move at once.`,
 		return cli.Printf(p.Stdout, "The release %s %s.\n", release, state)
 	})
 	return cmd
-}
-
-// isWithdrawn is false if the cluster does not answer soon: a partition without a leader must not hold up the command.
-func isWithdrawn(ctx context.Context, c *client.Client, release string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	r, err := c.Releases(ctx)
-	return err == nil && slices.ContainsFunc(r.All, func(u history.ReleaseUse) bool { return u.Release == release && u.Withdrawn })
 }
