@@ -319,6 +319,8 @@ func checkHubChange(r api.SetTaskHubParams) error {
 		return fmt.Errorf("%w: give either taskHub or others", api.ErrInvalid)
 	case r.Reset == (r.Settings != nil):
 		return fmt.Errorf("%w: give either settings or reset", api.ErrInvalid)
+	case !r.Reset && hasUnnamedSettings(r):
+		return fmt.Errorf("%w: settings has a value that fields does not name; name it, or leave it out", api.ErrInvalid)
 	}
 	return nil
 }
