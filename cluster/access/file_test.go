@@ -105,7 +105,7 @@ func TestFileAsPeopleWriteIt(t *testing.T) {
 	for _, text := range []string{
 		clean,
 		"\ufeff---\r\n" + strings.ReplaceAll(clean, "\n", "\r\n") + "---\r\n",
-		strings.Join(strings.Split(clean, ""), "\x00") + "\x00", // UTF-16
+		"\xff\xfe" + strings.Join(strings.Split(clean, ""), "\x00") + "\x00", // UTF-16
 		"callers:\n- name: a\n  token: " + one + ", " + two + "\n  certificate: null\n  roles: &r\n    orders: Read, work\n- {name: b, certificate: [b, ~], token: ~, roles: *r}\n-\n",
 		"callers:\n- &a {name: a, token: [" + one + ", " + two + "], roles: {orders: [read, work], bills: ~}}\n- {<<: *a, name: b, certificate: b, token: []}\n",
 	} {
