@@ -84,8 +84,9 @@ func without(a, b []string) []string {
 	})
 }
 
-// withoutWalls gives a file the same name before and after its package has moved below internal.
-var withoutWalls = strings.NewReplacer("cluster/layout/", "layout/", "internal/", "")
+// withoutWalls gives a file the same name before and after its package has moved below internal, or into a
+// folder that groups packages.
+var withoutWalls = strings.NewReplacer("cluster/layout/", "layout/", "internal/hosts/", "", "internal/member/", "", "internal/", "")
 
 // formsIn returns the forms of all golden files, sorted, each with the name of its file.
 func formsIn(tree fs.FS) (all []string, err error) {
