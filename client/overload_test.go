@@ -131,7 +131,7 @@ func TestWaitingCallsAreNoStorm(t *testing.T) {
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("the calls went on for %v after the overload", took)
 		}
-		time.Sleep(2 * throttleLinger)
+		time.Sleep(2 * throttleLinger) // simulated; the idle throttle expires
 		if n := c.nodes.throttles.count.Load(); n != 0 {
 			t.Errorf("%d throttles are left", n)
 		}

@@ -67,7 +67,7 @@ func TestTerminateChildren(t *testing.T) {
 		}
 		for _, ref := range children {
 			got, err := api.Instance{}, api.ErrNotFound
-			for ctx := w.within(time.Minute); errors.Is(err, api.ErrNotFound) && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+			for ctx := w.within(time.Minute); errors.Is(err, api.ErrNotFound) && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) { // simulated; polls until the instance exists
 				// Its start may still be on its way; its end comes behind that.
 				got, err = w.nodes["c"].Wait(ctx, api.WaitRequest{Instance: ref, Ended: true})
 			}

@@ -26,7 +26,7 @@ func TestDiskLostTwice(t *testing.T) {
 			w.start("c", 3)
 		}
 		replaceDisk()
-		for deadline := time.Now().Add(time.Minute); !newFollower(w, "c"); time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); !newFollower(w, "c"); time.Sleep(time.Millisecond) { // simulated; polls until c follows
 			if time.Now().After(deadline) {
 				t.Fatal("the new replicas of c never follow without a vote")
 			}

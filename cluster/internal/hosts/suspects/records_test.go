@@ -27,7 +27,7 @@ func TestOldNamesGoWithoutAChange(t *testing.T) {
 			return true
 		})
 		for _, want := range []bool{true, false} {
-			time.Sleep(keepSuspected/2 + time.Second)
+			time.Sleep(keepSuspected/2 + time.Second) // simulated; the record expires in the second round
 			m.start()
 			held := m.table.get(name).isHeld()
 			file, err := lastwords.Load(m.disk, activitiesFile)

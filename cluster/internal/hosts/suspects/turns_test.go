@@ -101,7 +101,7 @@ func TestPausesGrowToADay(t *testing.T) {
 			}
 			pause := time.Until(m.table.get(r.subject).Until)
 			pauses = append(pauses, pause)
-			time.Sleep(pause)
+			time.Sleep(pause) // simulated; the hold ends
 		}
 		if got := fmt.Sprint(pauses); got != "[1m0s 4m0s 16m0s 1h4m0s 4h16m0s 17h4m0s 24h0m0s 24h0m0s]" {
 			m.t.Error(got)
@@ -120,7 +120,7 @@ func TestDeathJustAfterARunCounts(t *testing.T) {
 			if _, err := m.run(r, false); err != nil {
 				m.t.Fatal(err)
 			}
-			time.Sleep(after)
+			time.Sleep(after) // simulated; the crash comes this long after the run
 			if m.crash(); m.Turns.Knows(Host{}, r) != want {
 				m.t.Errorf("%v after the run, it is a suspect: %v", after, !want)
 			}
@@ -176,7 +176,7 @@ func TestSuccessClearsASuspect(t *testing.T) {
 				}
 			}
 		}
-		time.Sleep(2 * keepTurn)
+		time.Sleep(2 * keepTurn) // simulated; the records expire
 		m.table.prune()
 		m.saveTurns()
 		m.BeginStop()

@@ -51,7 +51,7 @@ func TestRefusalAsTooOld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := testRouter(t, map[uint32]peer.NodeID{1: "b"})
 		err := r.Do(t.Context(), func() (uint32, bool) { return 1, true }, nil, func(context.Context, peer.NodeID) error {
-			time.Sleep(api.AnswerGrace + 1)
+			time.Sleep(api.AnswerGrace + 1) // simulated; the grace for answers passes
 			return expired
 		})
 		if errors.As(err, new(*api.ExpiredError)) || !errors.Is(err, api.ErrRequestExpired) {
