@@ -14,11 +14,35 @@ import (
 //
 // A run that still claims its steps takes further decisions by another rewind.
 type Guard struct {
-	// From is the failed step or expired wait to which the run goes back: its number in the [Plan], or its name. Empty:
-	// the failure with which the run has ended. It does not apply to sub-orchestrations.
+	// From is the step or expired wait to which the run goes back: its number in the [Plan], or its name. A step that has
+	// succeeded runs again with a new key. Empty: the failure with which the run has ended.
 	From string `json:"from,omitempty" msgpack:",omitempty"`
 	// Decisions with names also apply to the sub-orchestrations that are rewound with the run.
 	Decisions []Decision `json:"decisions,omitempty" msgpack:",omitempty"`
+	// Pick says how From names the step. Empty: it is the only failed step or expired wait with that name, or else the
+	// only step.
+	Pick Pick `json:"pick,omitempty" msgpack:",omitempty"`
+	// WithParents rewinds the runs above a sub-orchestration with it, so that they get its new result.
+	WithParents bool `json:"withParents,omitempty" msgpack:",omitempty"`
+}
+
+// Pick says which step [Guard].From means. The names are stored.
+type Pick string
+
+// The picks.
+const (
+	PickFirst   Pick = "first"   // the first step with that name
+	PickLast    Pick = "last"    // the last one
+	PickRelease Pick = "release" // From names a release: the first step that it has run
+)
+
+// RerunLevel is the format level from which a run of any status can go back to any step; see [Guard.NeedsRerunLevel].
+const RerunLevel = 8
+
+// NeedsRerunLevel reports whether the guard has a field or a choice that needs [RerunLevel].
+func (g *Guard) NeedsRerunLevel() bool {
+	isNew := func(d Decision) bool { return d.Choice == Redo || d.Choice.IsForMessages() }
+	return g != nil && (g.Pick != "" || g.WithParents || slices.ContainsFunc(g.Decisions, isNew))
 }
 
 // Decision is what an operator has chosen for all steps with a name, or for the one with a number in the [Plan].
@@ -30,7 +54,7 @@ type Decision struct {
 // HasNumber reports whether the decision is for one step.
 func (d Decision) HasNumber() bool {
 	n, err := strconv.ParseUint(d.Step, 10, 31)
-	return err == nil && d.Step == strconv.FormatUint(n, 10)
+	return err == nil && d.Step == strconv.FormatUint(n, 10) && !d.Choice.IsForMessages()
 }
 
 // Choice is the kind of a [Decision]. The names are stored, and are those of the command's flags.
@@ -47,13 +71,26 @@ const (
 	// Ignore lets the run go on, whatever becomes of a step that has acted. The step keeps its result if the code asks
 	// with the same input, and acts a second time if it asks with another.
 	Ignore Choice = "ignore"
+	// Redo runs a step that has succeeded again, with a new key. [Guard].From decides that for its own step.
+	Redo Choice = "redo"
+	// Deliver gives the code the events and updates with a name again, although they came after a step that is redone.
+	Deliver Choice = "deliver"
+	// Drop withholds them.
+	Drop Choice = "drop"
 )
 
+// IsForMessages reports whether the choice names events and updates, which have no numbers, and not steps.
+func (c Choice) IsForMessages() bool { return c == Deliver || c == Drop }
+
 // Choices returns all choices.
-func Choices() []Choice { return []Choice{RunAgain, KeepFailure, KeepResult, Ignore} }
+func Choices() []Choice {
+	return []Choice{RunAgain, KeepFailure, KeepResult, Ignore, Redo, Deliver, Drop}
+}
 
 // opposites cannot both hold for a step.
-var opposites = map[Choice]Choice{RunAgain: KeepFailure, KeepFailure: RunAgain, KeepResult: Ignore, Ignore: KeepResult}
+var opposites = map[Choice]Choice{
+	RunAgain: KeepFailure, KeepFailure: RunAgain, KeepResult: Ignore, Ignore: KeepResult, Redo: KeepResult, Deliver: Drop, Drop: Deliver,
+}
 
 // maxGuardBytes bounds a guard, which each rewound child gets. A decision counts with decisionBytes besides its name.
 const (
@@ -79,7 +116,8 @@ func (g *Guard) Chooses(c Choice, number int32, name string) bool {
 func (g *Guard) With(more ...Decision) *Guard {
 	with := &Guard{}
 	if g != nil {
-		with.From, with.Decisions = g.From, slices.Clone(g.Decisions)
+		*with = *g
+		with.Decisions = slices.Clone(g.Decisions)
 	}
 	for _, d := range more {
 		replaced := func(old Decision) bool { return old == d || old == Decision{opposites[d.Choice], d.Step} }
@@ -98,6 +136,12 @@ func (g *Guard) Validate() error {
 	if g == nil {
 		return nil
 	}
+	switch {
+	case !slices.Contains([]Pick{"", PickFirst, PickLast, PickRelease}, g.Pick):
+		return fmt.Errorf("there is no pick %q; use %s, %s or %s", Shorten(string(g.Pick), 100), PickFirst, PickLast, PickRelease)
+	case g.Pick != "" && g.From == "":
+		return fmt.Errorf("the pick %s needs a name to go back to", g.Pick)
+	}
 	bytes := len(g.From)
 	for _, d := range g.Decisions {
 		bytes += len(d.Step) + decisionBytes
@@ -109,6 +153,8 @@ func (g *Guard) Validate() error {
 		switch opposite, known := opposites[d.Choice]; {
 		case !known:
 			return fmt.Errorf("there is no choice %q for a step; use one of %s", Shorten(string(d.Choice), 100), Choices())
+		case d.Step == "" && d.Choice.IsForMessages():
+			return fmt.Errorf("%s needs the name of an event or an update", d.Choice)
 		case d.Step == "", d.Choice == KeepResult && d.HasNumber():
 			return fmt.Errorf("%s needs the name of a step", d.Choice)
 		case d.Choice == Ignore && d.HasNumber() && slices.ContainsFunc(g.Decisions, func(d Decision) bool { return d.Choice == KeepResult }):
@@ -121,9 +167,11 @@ func (g *Guard) Validate() error {
 }
 
 func (g *Guard) fields(c *pack.Codec) {
-	c.Array(2)
+	c.Array(pack.Count(2, g.Pick != "", g.WithParents), 2, 3, 4)
 	pack.Text(c, &g.From)
 	list(c, &g.Decisions)
+	pack.Text(c, &g.Pick)
+	c.Bool(&g.WithParents)
 }
 
 func (d *Decision) fields(c *pack.Codec) {

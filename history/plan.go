@@ -13,6 +13,8 @@ type Plan struct {
 	From  *int32    `json:"from,omitempty"`
 	// Uncancels is set if the run would forget that it was asked to end, and do the rest of its work.
 	Uncancels bool `json:"uncancels,omitempty"`
+	// Stops is set if the run has not ended. The rewind stops it first, and its running steps count as unknown.
+	Stops bool `json:"stops,omitempty"`
 	// Steps are in the order in which the code has asked for them, those of sub-orchestrations last. Beyond
 	// [MaxPlannedSteps], the least important ones are only counted in MoreSteps.
 	Steps     []PlannedStep `json:"steps,omitempty"`
@@ -49,12 +51,14 @@ const (
 	PointEnded       PlanPoint = "ended"       // to a cancellation or a termination
 	PointChosen      PlanPoint = "chosen"      // to where the operator has said
 	PointInterrupted PlanPoint = "interrupted" // to where an earlier rewind was cut off
+	PointMissing     PlanPoint = "missing"     // nowhere: it has no step that [Guard].From names, or no failure
 )
 
 // PlannedStep is a line of a [Plan]. All tries of an activity are one step.
 type PlannedStep struct {
 	Instance InstanceID `json:"instanceId"`
-	// Number is the ID that its first decision had before the rewind; [NoID] for a new step, and for [StepUndo].
+	// Number is the ID that its first decision had before the rewind; [NoID] for a new step, a message that has
+	// arrived, and [StepUndo].
 	Number int32    `json:"number"`
 	Kind   StepKind `json:"kind"`
 	// Name is the one that a [Decision] needs. Target is the child or the receiver.
@@ -95,6 +99,8 @@ const (
 	StepMessage  StepKind = "message" // an event, a signal, or a start that is not awaited
 	StepWait     StepKind = "wait"    // a timer
 	StepReply    StepKind = "reply"   // to an update; its result or its error stands for the input
+	StepEvent    StepKind = "event"   // one that has arrived after a step that is redone
+	StepUpdate   StepKind = "update"  // likewise
 	// StepUndo stands for what an undo has taken back, if the line of no step says that. For example, nobody knows which
 	// steps a function of Saga.OnFailure has undone. The steps of the undo follow it.
 	StepUndo StepKind = "undo"
@@ -112,6 +118,7 @@ const (
 	WasUndone    StepOutcome = "undone"
 	WasExpired   StepOutcome = "expired" // of a wait
 	WasNotAsked  StepOutcome = "new"
+	WasReceived  StepOutcome = "received" // of an event or an update, whether or not the code has read it
 	// WasMaybeUndone says that its undo may have acted, but has not completed.
 	WasMaybeUndone StepOutcome = "maybe-undone"
 )
@@ -124,6 +131,7 @@ const (
 	FateKeep   StepFate = "keep"
 	FateRun    StepFate = "run"
 	FateDecide StepFate = "decide"
+	FateDrop   StepFate = "drop" // of an event or an update, with [ReasonDropped]
 )
 
 // StepReason says why a step has its fate.
@@ -151,7 +159,11 @@ const (
 	ReasonRewound    StepReason = "rewound" // a child
 	ReasonWaitsAgain StepReason = "waits-again"
 	ReasonNew        StepReason = "new"
+	ReasonDelivered  StepReason = "delivered" // an event or an update
 )
+
+// ReasonDropped is the reason for [FateDrop].
+const ReasonDropped StepReason = "dropped"
 
 // The reasons for [FateDecide].
 const (
@@ -163,6 +175,7 @@ const (
 	ReasonUnanswered StepReason = "unanswered"   // the entity may still carry it out
 	ReasonChildGone  StepReason = "child-gone"   // it would start from the beginning
 	ReasonTakenID    StepReason = "taken-id"     // it would get the outcome of another run
+	ReasonMessage    StepReason = "message"      // it may be an answer to the old result of a step that is redone
 )
 
 // Objection says why a rewind or a fork is refused.
@@ -200,6 +213,9 @@ func (o Objection) Overrulable() bool {
 // child. [RunAgain] for the name of the child's orchestrator overrules it.
 const ObjectionParent Objection = "parent"
 
+// ObjectionDecision says that a step or a message needs a [Decision]. Its line in the plan has the choices.
+const ObjectionDecision Objection = "decision"
+
 // ObjectionNoResult refuses [KeepResult] for a step that has no result, may have acted, and would run again.
 // [KeepFailure] or [RunAgain] for that step overcomes it.
 const ObjectionNoResult Objection = "no-result"
@@ -210,7 +226,7 @@ const (
 	ObjectionTooLarge  Objection = "too-large"
 	ObjectionDisplaced Objection = "displaced" // its queue would not take it back
 	ObjectionOverlap   Objection = "overlap"   // another run of its schedule is open
-	ObjectionFrom      Objection = "from"      // [Guard].From names no single failed step or expired wait
+	ObjectionFrom      Objection = "from"      // [Guard].From names no single step, or is missing
 )
 
 func (s *PlannedStep) fields(c *pack.Codec) {

@@ -71,6 +71,8 @@ var reasonTexts = map[StepReason]string{
 	ReasonRewound:    "is rewound, too",
 	ReasonWaitsAgain: "waits its whole time again",
 	ReasonNew:        "runs for the first time",
+	ReasonDelivered:  "is delivered again",
+	ReasonDropped:    "is dropped",
 
 	ReasonUnclaimed:  "needs your decision, unless the code asks for it again",
 	ReasonOtherInput: "needs your decision: the code now asks with another input",
@@ -80,4 +82,5 @@ var reasonTexts = map[StepReason]string{
 	ReasonUnanswered: "needs your decision: the entity has not answered",
 	ReasonTakenID:    "needs your decision: another run has its ID",
 	ReasonChildGone:  "needs your decision: it was purged, and would start from the beginning",
+	ReasonMessage:    "needs your decision: it may answer the old result",
 }

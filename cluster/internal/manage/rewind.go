@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage/preview"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
@@ -56,7 +57,10 @@ func (rp *Repairs) checkRewindOptions(ctx context.Context, choice history.Undone
 	if err := cmp.Or(choice.Validate(), guard.Validate()); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	return rp.router.AwaitLayout(ctx)
+	if err := rp.router.AwaitLayout(ctx); err != nil || !guard.NeedsRerunLevel() || rp.layouts.FormatLevel() >= history.RerunLevel {
+		return err
+	}
+	return fmt.Errorf("%w before a rewind can take these choices", local.ErrNeedsUpgrade)
 }
 
 // planRewind finds out what a rewind would repeat, and what speaks against it.

@@ -22,7 +22,7 @@ var (
 	// These change what a command does to instances, unseen on its command line.
 	weightyFlags = []string{"version", "dry-run", "recursive", "replace", "again", "ignore-code", "inherit", "others"}
 	// These name the steps of one rewind. REPRISE_FROM may be meant for another command.
-	stepFlags = []string{"from", "run-again", "keep-failure", "keep-result", "ignore"}
+	stepFlags = []string{"from", "run-again", "keep-failure", "keep-result", "ignore", "redo", "deliver", "drop"}
 	// Without these, a change may reach other instances, or more.
 	limitingFlags = []string{"address", "dry-run", "tag", "task-hub", "top-level", "where"}
 	// Without these, secrets are stored as plain text.
