@@ -66,7 +66,8 @@ type JobPreview struct {
 	// Filter lists the orchestrations. It has only the statuses that the action can change.
 	Filter  history.Filter `json:"filter"`
 	Matched int64          `json:"matched"`
-	// Skipped counts those of them that let-fail would leave alone, because they are not parked for a panic.
+	// Skipped counts those of them that the job would leave alone: let-fail those that are not parked for a panic, and
+	// a purge those with steps to check.
 	Skipped int64 `json:"skipped,omitempty"`
 	// Rewinds is set for a rewind.
 	Rewinds *RewindSummary `json:"rewinds,omitempty"`
@@ -114,7 +115,8 @@ type Job struct {
 	Done    int64 `json:"done"`
 	// Below counts the sub-orchestrations that were purged with their parents.
 	Below int64 `json:"below,omitempty"`
-	// Skipped ones were gone when their turn came, had another status, or were left to their parents.
+	// Skipped ones were gone when their turn came, had another status, or were left to their parents. A purge also
+	// skips those with steps to check.
 	Skipped int64 `json:"skipped"`
 	Failed  int64 `json:"failed"`
 	// Failures describes the first of those that Failed.

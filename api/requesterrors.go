@@ -44,6 +44,8 @@ var (
 	ErrRefused = Errorf(CodeRefused, "refused")
 	// ErrSuspendedAbove: the instance has no suspension of its own, but that of an ancestor covers it. Nothing was done.
 	ErrSuspendedAbove = Errorf(CodeRefused, "the instance is suspended with an ancestor")
+	// ErrStepsToCheck: a purge would forget steps whose effects a person must check. Nothing was done.
+	ErrStepsToCheck = Errorf(CodeRefused, "the instance has steps to check")
 	// ErrNotRewindable: the instance has not failed, or cannot repeat what it did. Nothing was done.
 	ErrNotRewindable = history.ErrNotRewindable
 	// ErrNotForkable: a new instance cannot begin with that part of the history. Nothing was done.

@@ -65,7 +65,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		return nil, err
 	}
 	n := job.Matched
-	p.Subject, p.Seen = count(n, "instance"), fmt.Sprint(n)
+	p.Subject, p.Seen = count(max(n-job.Skipped, 0), "instance"), fmt.Sprint(n, " ", job.Skipped)
 	p.Consequences = slices.Insert(job.Consequences, 0, fmt.Sprintf("Changes %s with %s.", p.Subject, selects))
 	if job.Rewinds != nil {
 		p.showRewinds(v, job, change)

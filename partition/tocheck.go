@@ -100,7 +100,7 @@ func (c *checks) rewoundSteps() (steps []history.StepToCheck) {
 	return steps
 }
 
-// KeptForCheck reports whether the run has ended with steps to check that must stay until a person dismisses them or purges it.
+// KeptForCheck reports whether the run has ended with steps to check for which retention waits.
 func (r *Record) KeptForCheck() bool {
 	return r.checks.value().kept && r.Status.Ended() && len(r.ToCheck()) > 0
 }

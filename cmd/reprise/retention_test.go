@@ -133,8 +133,9 @@ func TestDryRunsKnowStepsToCheck(t *testing.T) {
 	}
 	for _, args := range []string{"--id-prefix free --dry-run", "--name order --dry-run", "--name order --yes"} {
 		got := exits(t, cli.ExitOK, "purge "+args)
-		if strings.Contains(got, "1 of them have steps to check, which a purge forgets") == strings.Contains(args, "free") {
+		if strings.Contains(got, "1 of the 4 that fit the filters would stay until you dismiss their steps to check") == strings.Contains(args, "free") {
 			t.Errorf("%s: got %q", args, got)
 		}
 	}
+	exits(t, cli.ExitOK, "status paid")
 }

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 
 // Purge deletes an orchestration that has ended, or an entity that is not in use: all its rows, and the
 // answers to its requests. It returns when that is committed, with the number of purged instances. Errors:
-// [api.ErrNotFound], [api.ErrNotEnded], and those of all requests.
+// [api.ErrNotFound], [api.ErrNotEnded], [api.ErrStepsToCheck], and those of all requests.
 //
 // If an entity is parked because no code can decode its state, and is not locked, Purge deletes only the
 // state. The operations that wait run afterwards.
@@ -53,6 +54,10 @@ func (r *purgeCommand) do(l *loop, q *request, in *loadedInstance) error {
 	}
 	if in.entity == nil && !in.record.Status.Ended() || in.entity != nil && inUse(in) {
 		l.answers.concludePurge(q, 0, api.ErrNotEnded)
+		return nil
+	}
+	if steps := in.record.ToCheck(); len(steps) > 0 { // they may be the only trace of a payment
+		l.answerPurge(q, 0, fmt.Errorf("%w: %s; deal with them and dismiss them first", api.ErrStepsToCheck, history.DescribeSteps(steps)))
 		return nil
 	}
 	if in.entity == nil { // retention leaves its dropped events

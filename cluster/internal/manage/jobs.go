@@ -274,7 +274,7 @@ func jobError(ctx context.Context, err error) error {
 	switch {
 	case errors.As(err, new(*scheduleError)): // the instance still needs the change, so it is not just skipped
 	case errors.Is(err, api.ErrNotFound), errors.Is(err, api.ErrEnded), errors.Is(err, api.ErrNotEnded), errors.Is(err, api.ErrStale),
-		errors.Is(err, api.ErrSuspendedAbove):
+		errors.Is(err, api.ErrSuspendedAbove), errors.Is(err, api.ErrStepsToCheck):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
 	case errors.Is(err, rpc.ErrUnavailable), errors.Is(err, api.ErrNotLeading), errors.Is(err, api.ErrOverloaded),
 		errors.Is(err, api.ErrHubLimit), errors.Is(err, api.ErrFrozen), errors.Is(err, api.ErrNoSpace), ctx.Err() != nil && err != nil:

@@ -93,14 +93,12 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 			return p, err
 		}
 	case history.LetFail:
-		for in, err := range matching {
-			if err != nil {
-				return p, err
-			}
-			if !slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) {
-				p.Skipped++
-			}
-		}
+		p.Skipped, err = countIf(matching, func(in *api.Instance) bool { return !slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) })
+	case history.Purge:
+		p.Skipped, err = rp.countWaiting(ctx, r, "check", func(in *api.Instance) bool { return len(in.ToCheck) > 0 })
+	}
+	if err != nil {
+		return p, err
 	}
 	p.Consequences, err = rp.jobConsequences(ctx, r, p)
 	return p, err
@@ -120,12 +118,32 @@ func (rp *Repairs) jobConsequences(ctx context.Context, r JobRequest, p api.JobP
 		q.By = history.GroupByFailure
 		counts, err = rp.runs.CountInstances(ctx, q)
 		facts.Failures = counts.Groups
-	case r.Change.Action == history.Purge && cmp.Or(q.Filter.WaitsFor, "check") == "check": // those that have ended wait for nothing else
-		q.Filter.WaitsFor = "check"
-		counts, err = rp.runs.CountInstances(ctx, q)
-		facts.ToCheck = counts.Groups[""]
+	case r.Change.Action == history.Purge:
+		facts.Unread, err = rp.countWaiting(ctx, r, "unread", func(in *api.Instance) bool { return history.CountUntakenEvents(in.Untaken) > 0 })
 	}
 	return preview.Job(facts), err
+}
+
+// countWaiting counts the orchestrations of a job that wait for something. A filter has room for one wait, so if that of
+// the job has another one, it asks waits about each orchestration.
+func (rp *Repairs) countWaiting(ctx context.Context, r JobRequest, wait string, waits func(*api.Instance) bool) (int64, error) {
+	if r.Filter.WaitsFor = cmp.Or(r.Filter.WaitsFor, wait); r.Filter.WaitsFor != wait {
+		return countIf(rp.runs.eachInstance(ctx, r.Hub, r.Filter), waits)
+	}
+	counts, err := rp.runs.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter})
+	return counts.Groups[""], err
+}
+
+func countIf(all iter.Seq2[*api.Instance, error], counts func(*api.Instance) bool) (n int64, _ error) {
+	for in, err := range all {
+		if err != nil {
+			return 0, err
+		}
+		if counts(in) {
+			n++
+		}
+	}
+	return n, nil
 }
 
 // eachInstance yields the orchestrations that fit a filter, newest first. An error ends the loop.

@@ -20,7 +20,7 @@ func (ts *Trees) PreviewPurge(ctx context.Context, in api.Instance, children boo
 	if err != nil {
 		return history.Preview{}, err
 	}
-	f.ToCheck, f.Untaken = in.ToCheck, in.Untaken
+	f.Untaken = in.Untaken
 	return preview.Purge(f), nil
 }
 
@@ -50,15 +50,15 @@ func (ts *Trees) purgeFacts(ctx context.Context, ref api.InstanceRef, children b
 			return preview.PurgeFacts{}, err
 		}
 	}
-	return preview.PurgeFacts{Recursive: children, Ended: dry.ended, Open: dry.open, Incomplete: dry.pages > maxPreviewPages, HasArchive: hasArchive}, nil
+	return preview.PurgeFacts{Recursive: children, Ended: dry.ended, Open: dry.open, ToCheck: dry.toCheck, Incomplete: dry.pages > maxPreviewPages, HasArchive: hasArchive}, nil
 }
 
 // dryPurge lets a [treePurge] count the sub-orchestrations instead of deleting them. It is not safe for
 // concurrent use.
 type dryPurge struct {
-	finder             childFinder
-	seen               map[history.InstanceID]bool // attempts of a child may share an ID
-	pages, ended, open int
+	finder                      childFinder
+	seen                        map[history.InstanceID]bool // attempts of a child may share an ID
+	pages, ended, open, toCheck int
 }
 
 func (d *dryPurge) children(ctx context.Context, of api.PurgeRequest, from int64) ([]api.PurgeRequest, int64, error) {
@@ -77,9 +77,12 @@ func (d *dryPurge) count(ctx context.Context, req api.PurgeRequest) (int64, erro
 		return 0, err
 	}
 	d.seen[req.Instance.ID] = true
-	if in.Status.Ended() {
+	switch {
+	case purgeable(&in):
 		d.ended++
-	} else {
+	case in.Status.Ended():
+		d.toCheck++
+	default:
 		d.open++
 	}
 	return 0, nil

@@ -55,11 +55,11 @@ type child struct {
 	created time.Time
 
 	ancestors []history.InstanceID
-	open      bool
+	stays     bool // in a purge
 }
 
 func childOf(in *api.Instance) child {
-	return child{in.Ref.ID, in.Parent, in.Created, in.Ancestors, !in.Status.Ended()}
+	return child{in.Ref.ID, in.Parent, in.Created, in.Ancestors, !purgeable(in)}
 }
 
 // Each execution is a hash of the one before. These bound how many are computed for an instance that exists,

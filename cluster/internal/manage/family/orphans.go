@@ -55,8 +55,8 @@ func (g *gaps) lostHistory() {
 	g.found = true
 }
 
-// orphans returns requests for the ended descendants of the root that the walk has not reached, unless they are below an
-// open one. The walk must be over.
+// orphans returns requests for the ended descendants of the root that the walk has not reached, unless they are below one
+// that stays. The walk must be over.
 func (f *childFinder) orphans(ctx context.Context, root api.PurgeRequest) (all []api.PurgeRequest, _ error) {
 	if !f.gaps.found {
 		return nil, nil
@@ -65,13 +65,13 @@ func (f *childFinder) orphans(ctx context.Context, root api.PurgeRequest) (all [
 	if err != nil {
 		return nil, fmt.Errorf("search for the descendants of %q: %w", root.Instance.ID, err)
 	}
-	open := map[history.InstanceID]bool{}
+	staying := map[history.InstanceID]bool{}
 	for _, c := range left {
-		open[c.id] = c.open
+		staying[c.id] = c.stays
 	}
-	isOpen := func(id history.InstanceID) bool { return open[id] }
+	stays := func(id history.InstanceID) bool { return staying[id] }
 	for _, c := range left {
-		if c.id == root.Instance.ID || c.open || open[c.parent.Instance] || slices.ContainsFunc(c.ancestors, isOpen) {
+		if c.id == root.Instance.ID || c.stays || stays(c.parent.Instance) || slices.ContainsFunc(c.ancestors, stays) {
 			continue
 		}
 		parent := root

@@ -96,7 +96,7 @@ func (t *treePurge) purgeBelow(ctx context.Context, of api.PurgeRequest, fail co
 	return purged.Load()
 }
 
-// purgeChild purges an instance below the first one. It stays if it has not ended.
+// purgeChild purges an instance below the first one, unless that stays; see [purgeable].
 func (t *treePurge) purgeChild(ctx context.Context, req api.PurgeRequest, fail context.CancelCauseFunc) int64 {
 	req.Below = t.purgeBelow(ctx, req, fail)
 	if ctx.Err() != nil {
@@ -106,12 +106,15 @@ func (t *treePurge) purgeChild(ctx context.Context, req api.PurgeRequest, fail c
 	switch {
 	case err == nil:
 		return purged
-	case errors.Is(err, api.ErrNotFound), errors.Is(err, api.ErrNotEnded), errors.Is(err, api.ErrReplaced):
+	case errors.Is(err, api.ErrNotFound), errors.Is(err, api.ErrNotEnded), errors.Is(err, api.ErrStepsToCheck), errors.Is(err, api.ErrReplaced):
 		return req.Below
 	}
 	fail(fmt.Errorf("purge its sub-orchestration %q: %w", req.Instance.ID, err))
 	return 0
 }
+
+// purgeable reports whether a purge deletes a run. Any other run stays, with all below it.
+func purgeable(in *api.Instance) bool { return in.Status.Ended() && len(in.ToCheck) == 0 }
 
 // childFinder finds the children in one tree.
 type childFinder struct {
@@ -129,10 +132,10 @@ type childFinder struct {
 // purgesOfChildren returns requests for the children of an ended instance. It finds them in the history.
 func (f *childFinder) purgesOfChildren(ctx context.Context, of api.PurgeRequest, from int64) (some []api.PurgeRequest, next int64, err error) {
 	in, err := f.trees.Status(ctx, api.StatusRequest{Instance: of.Instance, Run: of.Run})
-	if from == 0 && (err != nil || of.Parent != "" || in.Status.Ended()) {
+	if from == 0 && (err != nil || of.Parent != "" || purgeable(&in)) {
 		f.gaps.note(of, in)
 	}
-	if err != nil || !in.Status.Ended() || !of.IsChild(in.Parent) {
+	if err != nil || !purgeable(&in) || !of.IsChild(in.Parent) {
 		return nil, 0, UnlessGone(err)
 	}
 	page, err := f.trees.History(ctx, api.HistoryRequest{Instance: of.Instance, Run: of.Run, FromEpisode: from, Outline: true})

@@ -17,8 +17,8 @@ type JobFacts struct {
 	Change history.Change
 	// Failures counts the orchestrations to rewind by their failure.
 	Failures map[string]int64
-	// ToCheck counts the orchestrations to purge that have steps to check.
-	ToCheck    int64
+	// Unread counts the orchestrations to purge that have unread events.
+	Unread     int64
 	HasArchive bool // the task hub has an archive
 }
 
@@ -34,8 +34,11 @@ func Job(f JobFacts) []string {
 	s.add("It runs as a job in the cluster, also after you leave. You can stop it, but not undo it.")
 	s.addIf(f.Change.Recursive, "The number leaves out their children, which are changed even if they do not match.")
 	s.addIf(f.Change.Action == history.Restart && !f.Change.NewIDs, "The new runs replace the old ones, whose results and histories are deleted.")
-	s.addIf(f.Skipped > 0, "%d of the %d that fit the filters would be skipped, because they are not parked for a panic.", f.Skipped, f.Matched)
-	s.addIf(f.ToCheck > 0, `%d of them have steps to check, which a purge forgets. To list them, filter by what waits for "check".`, f.ToCheck)
+	s.addIf(f.Skipped > 0 && f.Change.Action == history.LetFail, "%d of the %d that fit the filters would be skipped, because they are not parked for a panic.", f.Skipped, f.Matched)
+	s.addIf(f.Skipped > 0 && f.Change.Action == history.Purge,
+		`%d of the %d that fit the filters would stay until you dismiss their steps to check. To list them, filter by what waits for "check".`, f.Skipped, f.Matched)
+	s.addIf(f.Unread > 0, `%d of them have unread events, which a purge deletes with their data. To list them, filter by what waits for "unread".`, f.Unread)
+	s.addIf(f.Change.Action == history.Purge && f.Change.Recursive, "Children that have steps to check stay.")
 	s.addIf(f.Change.Action == history.Purge && f.HasArchive, notArchived)
 	if f.Rewinds != nil {
 		s.ofRewinds(f)

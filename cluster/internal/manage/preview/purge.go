@@ -4,14 +4,13 @@ import "github.com/reprise-run/reprise/history"
 
 // PurgeFacts are what the preview of a purge has found below an orchestration.
 type PurgeFacts struct {
-	Recursive   bool                  // the purge includes sub-orchestrations
-	Ended, Open int                   // sub-orchestrations
-	Incomplete  bool                  // there are more than were counted
-	HasArchive  bool                  // the task hub has an archive
-	ToCheck     []history.StepToCheck // of the orchestration itself
-	Untaken     []history.Untaken     // likewise
-	Gone        bool                  // the orchestration itself is deleted already
-	Marked      bool                  // retention has left the mark of its ID
+	Recursive            bool              // the purge includes sub-orchestrations
+	Ended, Open, ToCheck int               // sub-orchestrations
+	Incomplete           bool              // there are more than were counted
+	HasArchive           bool              // the task hub has an archive
+	Untaken              []history.Untaken // of the orchestration itself
+	Gone                 bool              // the orchestration itself is deleted already
+	Marked               bool              // retention has left the mark of its ID
 }
 
 const notArchived = "Nothing is written to the archive of the task hub."
@@ -25,9 +24,6 @@ func Purge(f PurgeFacts) history.Preview {
 		s = consequences{"Its run is deleted already."}
 	}
 	var losses consequences
-	if len(f.ToCheck) > 0 {
-		losses = append(losses, "Its steps to check are forgotten: "+history.DescribeSteps(f.ToCheck)+".")
-	}
 	losses.ofUntaken(f.Untaken)
 	losses.addIf(f.HasArchive, notArchived)
 	s = append(s, losses...)
@@ -36,6 +32,7 @@ func Purge(f PurgeFacts) history.Preview {
 	}
 	s.count(f.Ended, "1 sub-orchestration is deleted, too.", "%d sub-orchestrations are deleted, too.")
 	s.count(f.Open, "1 sub-orchestration has not ended, and stays.", "%d sub-orchestrations have not ended, and stay.")
+	s.count(f.ToCheck, "1 sub-orchestration has steps to check, and stays.", "%d sub-orchestrations have steps to check, and stay.")
 	if f.Incomplete {
 		s.add("The preview has not counted all sub-orchestrations. The others that have ended are deleted, too.")
 	}

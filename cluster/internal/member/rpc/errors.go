@@ -106,6 +106,7 @@ var codes = []struct {
 	{141, api.ErrOtherInput},
 	{142, api.ErrAlreadyRan},
 	{150, api.ErrSuspendedAbove},
+	{160, api.ErrStepsToCheck},
 	{151, api.ErrRefused},
 }
 

@@ -26,6 +26,9 @@ repeated start with its ID starts a new instance.
 Nothing brings it back, and nothing is written to the archive of the task hub: only retention does
 that; see "reprise hub set".
 
+A run with steps to check stays until "reprise dismiss" has deleted them. Its purge is refused,
+and filters and --recursive leave it out.
+
 Sub-orchestrations stay, unless --recursive is given. An entity can be purged while it is not
 locked and no operation waits for it. If it is parked because no node can decode its state, only
 the state is deleted, and the operations that wait run afterwards.
@@ -75,7 +78,7 @@ func lossesOf(ctx context.Context, c *client.Client, id history.InstanceID) []st
 	}
 	preview, err := c.Preview(ctx, id, client.Change{Action: history.Purge})
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		return []string{fmt.Sprintf("it is not known whether it had steps to check: %v", err)}
+		return []string{fmt.Sprintf("it is not known whether it had unread events: %v", err)}
 	}
 	return preview.Losses
 }
