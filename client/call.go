@@ -137,10 +137,11 @@ func (c *Client) repeat(ctx context.Context, what call, try attempt) error {
 		return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, err)
 	}
 	r := &repetition{Client: c, call: what, since: c.config.now()}
+	var sent time.Time
 	if what.identity {
-		r.id = api.NewID()
+		r.id, sent, r.copied = c.identityOf(ctx, what, r.since)
 	}
-	r.stamped = c.stamped(ctx, what, r.id, c.firstSent(r.since))
+	r.stamped = c.stamped(ctx, what, r.id, sent)
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		if err := r.awaitThrottle(ctx); err != nil {
 			return err
@@ -178,6 +179,7 @@ type repetition struct {
 	*Client
 	call
 	id         string          // of the request
+	copied     bool            // another call may have had the same ID; see [Once]
 	stamped    context.Context // of the next attempt
 	candidates []*link         // nodes to try next, best first
 	since      time.Time       // since when no node could answer
@@ -244,6 +246,8 @@ func (r *repetition) learn(ctx context.Context, l *link, e ending) error {
 		return fmt.Errorf("%s: %w: %s: %w", r.what, ErrUnavailable, l.address, e.err)
 	}
 	switch {
+	case !e.clock.IsZero() && r.copied:
+		return r.call.failed(&callError{e.err.Error(), errors.Join(e.err, &api.ExpiredError{Clock: e.clock})})
 	case !e.clock.IsZero() && !r.unsure:
 		// The partition's clock is ahead of ours, and no attempt had an effect. So the
 		// request can start again with the partition's time.

@@ -47,6 +47,8 @@ type plan struct {
 	Back string
 	// Hidden are the parameters that the form passes on.
 	Hidden url.Values
+	// Anew leads to a new [form], for a person who wants the action a second time. Empty: the dialog does not act.
+	Anew string
 
 	reads bool     // it changes nothing, so every visitor may do it
 	needs api.Need // that of its operation; zero: [api.Operator]
@@ -69,51 +71,82 @@ const maxFormBytes = 1 << 20
 // act shows the consequences of an action for GET, and carries it out for POST. A busy cluster does not refuse
 // that first: the action may be what relieves it.
 func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) error {
-	if r.Method != http.MethodPost {
+	posts, replaced := r.Method == http.MethodPost, v.query.Has("old")
+	v.query.Del("old")
+	var found bool
+	if v.form, found = takeForm(v.query); posts {
+		ctx = v.form.once(ctx, v.query)
+	} else {
 		v.query.Del("data") // a link could hide it below empty lines
 		v.query.Del("eventData")
-		v.query.Del("form") // each dialog gets its own
+		if v.form.isOld() || !found && strings.Contains(r.Header.Get("Accept"), "text/html") { // only a browser goes back
+			leadToNewForm(w, v.query, found)
+			return nil
+		}
 	}
+	anew := v.anew()
 	p, err := makePlan(ctx, v)
 	if err != nil {
 		return err
 	}
-	confirms := r.Method == http.MethodPost && !p.Asks && (!p.Posts || v.Get("seen") != "")
-	if !confirms { // a confirmation goes to the cluster, which records its refusal
-		p.Refusal = cmp.Or(p.Refusal, v.roleRefusal(p))
-	}
 	dialog := &page{visit: v, template: "act", status: http.StatusOK, Data: p}
-	if confirms {
-		dialog.status = http.StatusConflict
-		switch data := v.data(); {
-		case p.Refusal != "":
-		case p.Seen != v.Get("seen"):
-			p.Problem = "Nothing was done, because this has changed since you opened the page. Read it again."
-		case data != nil && !json.Valid(data):
-			dialog.status, p.Problem = http.StatusBadRequest, notJSON(v.Get("data"))
-		default:
-			to, err := p.do()
-			if p.Outcome != nil || p.Done != "" {
-				dialog.status = http.StatusOK
-				break
-			}
-			if err == nil {
-				redirect(w, to)
-				return nil
-			}
-			dialog.status, _ = statusOf(err)
-			if p.Problem = sentence(err.Error()); dialog.status == http.StatusServiceUnavailable && !p.reads && !errors.Is(err, client.ErrFrozen) || errors.Is(err, client.ErrExpired) {
-				p.Problem += " It may have been done all the same. Go back and look before you repeat it."
-			}
+	if posts && !p.Asks && (!p.Posts || v.Get("seen") != "") { // a confirmation goes to the cluster, which records its refusal
+		var to string
+		if to, dialog.status = p.confirm(v); dialog.status == http.StatusSeeOther {
+			redirect(w, to)
+			return nil
 		}
+	} else if p.Refusal = cmp.Or(p.Refusal, v.roleRefusal(p)); replaced && p.Refusal == "" && !p.Asks && !p.reads {
+		p.Problem = cmp.Or(p.Problem, oldForm)
 	}
 	p.Hidden = maps.Clone(v.query)
 	p.Hidden.Set("seen", p.Seen)
+	if !p.Asks && !p.reads {
+		p.Hidden.Set("form", v.form.String())
+		p.Anew = anew
+	}
 	for _, f := range p.Fields {
 		p.Hidden.Del(f.Name)
 	}
 	dialog.serve(w)
 	return nil
+}
+
+// confirm carries a plan out, if it is still what the person has seen. It returns the page that shows the effect, or else
+// the status of the dialog.
+func (p *plan) confirm(v *visit) (to string, status int) {
+	switch data := v.data(); {
+	case p.Refusal != "":
+		p.Problem = "Nothing was done this time. If you have sent this form before, go back and look at the effect."
+		return "", http.StatusConflict
+	case p.Seen != v.Get("seen"):
+		p.Problem = "Nothing was done this time, because this has changed since you opened the page. " +
+			"If you have sent this form before, that may be the change. Read it again."
+		return "", http.StatusConflict
+	case data != nil && !json.Valid(data):
+		p.Problem = notJSON(v.Get("data"))
+		return "", http.StatusBadRequest
+	case v.form.isOld():
+		p.Problem, v.form = oldForm, newForm(time.Now())
+		return "", http.StatusConflict
+	}
+	to, err := p.do()
+	if p.Outcome != nil || p.Done != "" {
+		return "", http.StatusOK
+	}
+	if err == nil {
+		return to, http.StatusSeeOther
+	}
+	status, _ = statusOf(err)
+	switch p.Problem, v.form = sentence(err.Error()), v.form.after(err); {
+	case errors.As(err, new(*api.ExpiredError)):
+		p.Problem = oldForm
+	case errors.Is(err, client.ErrExpired):
+		p.Problem += " It may have been done all the same. Go back and look before you repeat it."
+	case status == http.StatusServiceUnavailable && !p.reads && !errors.Is(err, client.ErrFrozen):
+		p.Problem += " It may have been done all the same. Confirm again: it is not done twice."
+	}
+	return "", status
 }
 
 func makePlan(ctx context.Context, v *visit) (*plan, error) {

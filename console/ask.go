@@ -2,8 +2,6 @@ package console
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"time"
@@ -41,14 +39,9 @@ func planAsk(ctx context.Context, v *visit) (*plan, error) {
 		}
 		return p, nil
 	}
-	if v.Get("form") == "" {
-		v.query.Set("form", rand.Text())
-	}
 	p.Seen, p.Consequences = iso(in.Created), []string{"The code does the update once, unless its check refuses it. Then you see the reply."}
 	p.do = func() (string, error) {
-		// The reply is the answer to the form, so a reload of that page sends the form again.
-		id := sha256.Sum256(fmt.Appendf(nil, "%q %q", v.Get("form"), v.data()))
-		reply, err := v.client.WithMessageID(fmt.Sprintf("%x", id[:16])).AskUpdate(ctx, v.id(), name, v.data())
+		reply, err := v.client.AskUpdate(ctx, v.id(), name, v.data())
 		p.Refused = reply.Refused
 		return p.answered(reply.Result, reply.Failure, err)
 	}

@@ -18,7 +18,7 @@
 //   - The axis of a timeline counts from the start. A label such as +200ms counts from the end of the folded wait
 //     before it.
 //   - Copy takes the exact text of a payload. One that is binary, or too large for the page, has Download instead.
-//   - An update needs the role operate, and a reload of its reply does not repeat it. Stacks, queries and the
+//   - An update needs the role operate. Stacks, queries and the
 //     download of a history need the role read. The list of revoked certificates needs it for all task hubs.
 //   - The pane of a stream needs JavaScript, and keeps only the newest items. "reprise tail" prints all.
 //   - The dialog of a bulk rewind sums up the plans of the newest 1,000 matches. Jobs says why instances were refused.

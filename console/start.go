@@ -2,8 +2,6 @@ package console
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,11 +16,8 @@ import (
 // startAction is the parameter "action" of the dialog that starts an orchestration.
 const startAction = "start"
 
-// planStart plans the start of an orchestration. The parameter "form" tells one opened dialog from another.
+// planStart plans the start of an orchestration.
 func planStart(ctx context.Context, v *visit) *plan {
-	if v.Get("form") == "" {
-		v.query.Set("form", rand.Text())
-	}
 	p := &plan{
 		Verb: "Start", Subject: fmt.Sprintf("An orchestration in the task hub %s", v.Hub()), Back: v.To("instances"),
 		Fields: []field{
@@ -43,8 +38,7 @@ func planStart(ctx context.Context, v *visit) *plan {
 	return p
 }
 
-// start starts an orchestration, and returns its page. A form that is sent again has the same ID, so it starts
-// nothing.
+// start starts an orchestration, and returns its page.
 func start(ctx context.Context, v *visit) (string, error) {
 	name, id := strings.TrimSpace(v.Get("name")), history.InstanceID(strings.TrimSpace(v.Get("id")))
 	if name == "" {
@@ -52,11 +46,8 @@ func start(ctx context.Context, v *visit) (string, error) {
 	}
 	generated := id == ""
 	event, data := strings.TrimSpace(v.Get("event")), strings.TrimSpace(v.Get("eventData"))
-	// A person may go back, change the form, and send it again: that is another start.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %q", v.Get("form"), name, v.Get("data"), event, data))
-	form := fmt.Sprintf("%x", sum[:16])
 	if generated {
-		id = history.InstanceID(form)
+		id = history.InstanceID(v.form.content(v.query))
 	}
 	if replace := parse.List(v.Get("replace")); event != "" || data != "" || len(replace) > 0 {
 		if event == "" {
@@ -65,9 +56,9 @@ func start(ctx context.Context, v *visit) (string, error) {
 		if generated {
 			return "", badInput("an event needs the ID of its instance")
 		}
-		return v.Of(id), startAndRaise(ctx, v.client.WithMessageID(form), name, v.data(), id, event, data, replace)
+		return v.Of(id), startAndRaise(ctx, v.client, name, v.data(), id, event, data, replace)
 	}
-	_, err := v.client.Start(ctx, name, v.data(), append(only(generated, client.StartOnce(id)), client.WithID(id))...)
+	_, err := v.client.Start(ctx, name, v.data(), client.WithID(id))
 	if errors.Is(err, client.ErrAlreadyRan) {
 		err = inputError{err}
 	} else if errors.Is(err, client.ErrExists) {

@@ -28,12 +28,14 @@ func TestResentStartFormStartsOnce(t *testing.T) {
 
 		form.Set("data", `"second"`)
 		s.confirm(form, `"second"`)
-		form.Set("form", s.dialog("action=start&form="+form.Get("form"), "").Get("form")) // another dialog
+		form.Set("form", s.dialog("action=start", "").Get("form")) // another dialog
 		s.confirm(form, `"second"`)
 		s.expectInstances(3)
 
 		form.Set("id", "mine")
 		s.confirm(form, "mine")
+		s.confirm(form, "mine")
+		form.Set("form", s.dialog("action=start", "").Get("form"))
 		s.expect(s.ask("act", form), http.StatusBadRequest, `"mine" exists already`)
 		s.expectInstances(4)
 	})

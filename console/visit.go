@@ -23,6 +23,7 @@ type visit struct {
 	stored *client.Client // the same, but it decrypts nothing
 	name   string         // of the page
 	query  url.Values
+	form   form // of a dialog
 
 	Visitor *Visitor // nil: not known
 

@@ -20,9 +20,17 @@ document.addEventListener("keydown", event => {
   event.preventDefault();
 });
 
-// A double click must not raise an event twice.
+// A form acts once (form.go). A person who comes back to it should know that. After a double click, the browser would show
+// the second answer, which may only say that there is nothing left to do.
 const confirm = document.getElementById("confirm");
 if (confirm) {
-  confirm.form.addEventListener("submit", () => { confirm.disabled = true; });
-  window.addEventListener("pageshow", () => { confirm.disabled = false; });
+  const form = confirm.form.elements.form?.value, note = document.getElementById("sent");
+  confirm.form.addEventListener("submit", () => {
+    confirm.disabled = true;
+    if (form) sessionStorage.setItem(form, "sent");
+  });
+  window.addEventListener("pageshow", () => {
+    confirm.disabled = false;
+    if (note) note.hidden = !sessionStorage.getItem(form);
+  });
 }
