@@ -288,7 +288,7 @@ func (r *repetition) rest(ctx context.Context, pause time.Duration, address stri
 
 // withDoubt completes the error of a call whose context has ended, which does not take back what a node has received.
 func (r *repetition) withDoubt(err error) error {
-	if !r.identity || !r.unsure {
+	if !r.identity || !r.unsure || r.copied {
 		return err
 	}
 	return fmt.Errorf("%w; the call may have taken effect, so check that before you repeat it", err)

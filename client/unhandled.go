@@ -46,7 +46,7 @@ func (c *Client) Dismiss(ctx context.Context, items ...history.Unhandled) error 
 			until[g] = u.Time
 		}
 	}
-	all, some := errgroup.WithContext(ctx)
+	all, some := errgroup.WithContext(withoutOnce(ctx))
 	all.SetLimit(dismissedAtOnce)
 	for g, t := range until {
 		all.Go(func() error {

@@ -119,10 +119,11 @@ func TestEachFormActsOnce(t *testing.T) {
 		untested, other := s.dialogs(), *s
 		other.handler = console.New(s.client)
 
+		waits := "name=" + url.QueryEscape(order.Name()) + `&data=""`
 		for _, c := range []struct{ query, entered string }{
-			{"action=start", `name=nobody&data=1`},
-			{"action=start", `name=nobody&id=mine`},
-			{"action=start", `name=nobody&id=cart&event=added`},
+			{"action=start", waits},
+			{"action=start", waits + "&id=mine"},
+			{"action=start", waits + "&id=cart&event=added"},
 			{"id=a&action=raise&event=other", "data=1"},
 			{"id=a&action=suspend", ""},
 			{"id=a&action=resume", ""},
@@ -134,7 +135,7 @@ func TestEachFormActsOnce(t *testing.T) {
 			{"id=b&action=purge", ""},
 			{"status=failed&action=rewind", ""},
 			{"status=failed&action=restart&new-id=yes", ""},
-			{"name=nobody&action=raise&event=other", "data=1"},
+			{"status=running&action=raise&event=other", "data=1"},
 			{"id=@board@1&operation=write", "data=1"},
 			{"id=@board@1&operation=write&action=call", "data=2"},
 			{"id=@board@1&action=dismiss", ""},
@@ -217,7 +218,8 @@ func TestFormAfterARefusal(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.start("a", `"fail"`)
 		form := s.dialog("action=start", "")
-		form.Set("name", "nobody")
+		form.Set("name", order.Name())
+		form.Set("data", `"second"`)
 		form.Set("id", "a")
 		w := s.ask("act", form)
 		s.expect(w, http.StatusBadRequest, "exists already")
@@ -228,6 +230,6 @@ func TestFormAfterARefusal(t *testing.T) {
 		s.expect(w, http.StatusConflict, "too old to tell")
 		s.expectInstances(0)
 		form.Set("form", fieldsOf(w).Get("form"))
-		s.confirm(form, "nobody")
+		s.confirm(form, `"second"`)
 	})
 }

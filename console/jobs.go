@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
@@ -51,11 +50,11 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 	}
 	selects := describeFilter(fitting)
 	if fitting.Created.To.IsZero() { // instances that begin from now on must not change the number
-		fitting.Created.To = time.Now()
+		fitting.Created.To = v.form.opened
 		v.query.Set("created-before", iso(fitting.Created.To))
 	}
 	if !change.OnlyDecides(fitting) && !change.Fits(history.Running) && change.Fits(history.Failed) && fitting.Completed.To.IsZero() { // nor runs that end from now on
-		fitting.Completed.To = time.Now()
+		fitting.Completed.To = v.form.opened
 		v.query.Set("completed-before", iso(fitting.Completed.To))
 	}
 	job, err := client.Do(ctx, v.client, api.PreviewJob, api.JobPreviewParams{
