@@ -110,6 +110,8 @@ type StopCost struct {
 	// again, and the latter would fail. A busy node always has some, so they are no reasons not to stop it.
 	Activities []string `json:"activities,omitempty"`
 	AtMostOnce []string `json:"atMostOnce,omitempty"`
+	// Silent is about those of the nodes that do not answer. They may be down already, and what they run is not known.
+	Silent []string `json:"silent,omitempty"`
 }
 
 // Reasons returns all reasons not to stop the nodes; none if it is safe.

@@ -41,15 +41,15 @@ var (
 		Name: "EndCanary", Need: Operator, Effect: Changes,
 		Summary: "Lets all releases take all runs again.",
 	})
-	WithdrawRelease = declare[ReleaseName, ReleaseChange](Operation{
+	WithdrawRelease = declare[ReleaseName, None](Operation{
 		Name: "WithdrawRelease", Need: Operator, Effect: Changes,
 		Summary: "Takes all work from the Go workers of a release. Its runs wait.",
 	})
-	ReadmitRelease = declare[ReleaseName, ReleaseChange](Operation{
+	ReadmitRelease = declare[ReleaseName, None](Operation{
 		Name: "ReadmitRelease", Need: Operator, Effect: Changes,
 		Summary: "Lets a withdrawn release take work again.",
 	})
-	MoveRuns = declare[ReleaseName, ReleaseChange](Operation{
+	MoveRuns = declare[ReleaseName, None](Operation{
 		Name: "MoveRuns", Need: Operator, Effect: Deletes,
 		Summary: "Withdraws a release, and lets other releases take its runs with the inputs that it has made.",
 	})
@@ -147,12 +147,6 @@ type CanaryChange struct {
 	// Canary is the canary after the change.
 	Canary history.Canary `json:"canary"`
 	// Warning says, for people, that no worker of the release is connected. The canary is set all the same.
-	Warning string `json:"warning,omitempty"`
-}
-
-// ReleaseChange is the answer of [WithdrawRelease], [ReadmitRelease] and [MoveRuns].
-type ReleaseChange struct {
-	// Warning says, for people, that no worker of the release is connected. The change is made all the same.
 	Warning string `json:"warning,omitempty"`
 }
 

@@ -39,7 +39,8 @@ func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings 
 }
 
 // DeleteTaskHub ends and deletes everything in a task hub. It returns when the cluster has begun. Until
-// it is done, Settings.Deleted of the [TaskHub] is set, and clients can start nothing there.
+// it is done, Settings.Deleted of the [TaskHub] is set, and clients can start nothing there. The error is [ErrNotFound] if
+// the task hub has no data and no settings.
 func (c *Client) DeleteTaskHub(ctx context.Context, name history.TaskHub) error {
 	_, err := Do(ctx, c, api.DeleteTaskHub, api.TaskHubName{TaskHub: name})
 	return err
@@ -66,7 +67,8 @@ func (c *Client) EndCanary(ctx context.Context) error {
 
 // WithdrawRelease takes all work from the Go workers of a release, also from those that connect later. Their running
 // attempts may finish. A canary loses its share, and can be ended or replaced at once. Its runs wait, unless they began
-// under old rules; see [Client.MoveRuns]. Errors: [ErrInvalid], [ErrRefused].
+// under old rules; see [Client.MoveRuns]. Errors: [ErrInvalid], [ErrRefused], and [ErrNotFound] if the release has
+// no workers and no recent runs, and is not the canary.
 func (c *Client) WithdrawRelease(ctx context.Context, release string) error {
 	_, err := Do(ctx, c, api.WithdrawRelease, api.ReleaseName{Release: release})
 	return err

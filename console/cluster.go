@@ -39,9 +39,12 @@ func (h health) Trouble() string {
 	if n := h.Leads(""); n > 0 {
 		return "No leader in " + count(n, "partition")
 	}
-	for _, n := range h.Nodes {
+	for i, n := range h.Nodes {
 		if n.State == "dead" {
 			return fmt.Sprintf("Node %s is down", n.Name)
+		}
+		if len(h.Costs[i].Silent) > 0 {
+			return fmt.Sprintf("Node %s does not answer", n.Name)
 		}
 	}
 	switch {

@@ -51,7 +51,9 @@ func planCanary(ctx context.Context, v *visit) (*plan, error) {
 			return "", inputError{err}
 		}
 		change, err := client.Do(ctx, v.client, api.SetCanary, api.CanaryParams{Release: history.ReleaseName(v.Get("release")), Percent: percent})
-		p.warn(change.Warning)
+		if change.Warning != "" {
+			p.Done = sentence(change.Warning)
+		}
 		return p.Back, err
 	}
 	return p, nil
@@ -76,16 +78,8 @@ func planWithdrawal(ctx context.Context, v *visit) *plan {
 		p.Consequences = []string{"Its workers get work again. A canary does not get its share back.", "If runs wait for it, first make it the canary with a share of 0, or move them."}
 	}
 	p.do = func() (string, error) {
-		change, err := client.Do(ctx, v.client, op, api.ReleaseName{Release: v.Get("release")})
-		p.warn(change.Warning)
+		_, err := client.Do(ctx, v.client, op, api.ReleaseName{Release: v.Get("release")})
 		return p.Back, err
 	}
 	return p
-}
-
-// warn shows the warning of an answer, if it has one.
-func (p *plan) warn(warning string) {
-	if warning != "" {
-		p.Done = sentence(warning)
-	}
 }

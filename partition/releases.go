@@ -39,6 +39,8 @@ type OpenRuns struct {
 	Name    string
 	Release uint64
 	Count   int64
+	// Home is their [Record].Home. Only it names a release whose workers a node has not seen.
+	Home string `msgpack:",omitempty"`
 }
 
 // RecentRun is how a run fares.
@@ -64,6 +66,8 @@ type RecentRun struct {
 	Updated    time.Time `msgpack:",omitempty"`
 	// LacksField is set, beside Failed, if it waits for code that knows a field.
 	LacksField bool `msgpack:",omitempty"`
+	// Home is as in [OpenRuns].
+	Home string `msgpack:",omitempty"`
 }
 
 // ReleaseRuns reads up to open of the open runs, and about Records of the runs that have begun since some time.
@@ -90,12 +94,13 @@ func (s Sample) ReleaseRuns(r Reader, open int, since time.Time) (runs ReleaseRu
 	filter := history.Filter{Status: []history.Status{history.Pending, history.Running, history.Suspended}}
 	next, err := Search{Partition: s.Partition, Hub: s.Hub, Filter: filter, MaxRows: open}.Find(r, func(_ Address, rec *Record) (bool, error) {
 		if rec.Worker == nil && (rec.Episodes > 0 || rec.release() != 0 || rec.HistoryOf != "") {
-			counts[OpenRuns{Name: rec.Name, Release: rec.release()}]++
+			counts[OpenRuns{Name: rec.Name, Release: rec.release(), Home: rec.Home}]++
 		}
 		return true, nil
 	})
 	for o, n := range counts {
-		runs.Open = append(runs.Open, OpenRuns{o.Name, o.Release, n})
+		o.Count = n
+		runs.Open = append(runs.Open, o)
 	}
 	runs.AtLeast = !all || next.ID != ""
 	return runs, err
@@ -180,9 +185,9 @@ func findFailingStep(r Reader, q Search, since time.Time) (found []time.Time, _ 
 
 func recentRun(id history.InstanceID, rec *Record) RecentRun {
 	parked := rec.IsParked() && rec.Parked.Cause != Unbound && rec.Parked.Cause != NoRoom && !rec.Parked.LacksMemory()
-	run := RecentRun{ID: id, Name: rec.Name, Version: rec.Version, Created: rec.Created, Updated: rec.Updated, Release: rec.release(), Unbegun: rec.Episodes == 0, Steps: rec.LastID}
+	run := RecentRun{ID: id, Name: rec.Name, Version: rec.Version, Created: rec.Created, Updated: rec.Updated, Release: rec.release(), Unbegun: rec.Episodes == 0, Steps: rec.LastID, Home: rec.Home}
 	if rec.JustContinued() { // its Writer is not to blame for its first turn
-		run.Release = rec.Caller
+		run.Release, run.Home = rec.Caller, ""
 	}
 	if run.Failed = parked || rec.Status == history.Failed; !rec.Status.Ended() {
 		rests := len(rec.Awaits) > 0 && rec.Activities+rec.Children+rec.Calls+rec.Stored == 0 && len(rec.Retries) == 0 && !rec.IsParked()

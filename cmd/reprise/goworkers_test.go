@@ -99,11 +99,16 @@ func TestGoWorkersAreShown(t *testing.T) {
 	if got := output("canary 1.8 40"); !strings.Contains(got, "gets 40%") || strings.Contains(got, "stops itself") {
 		t.Errorf("another share of a canary that does not stop itself: %s", got)
 	}
-	hasWords(t, output("canary --end"), "There is no canary")
 
 	exits(t, cli.ExitUsage, "withdraw --address "+address)
-	hasWords(t, output("withdraw 1.8"), "The release 1.8 is withdrawn", `no worker of release "1.8" is connected`)
-	visitConsole(t, c, http.StatusOK, "act", url.Values{"action": {"withdraw"}, "release": {"1.9\u00a0"}})
+	hasWords(t, output("withdraw 1.8"), "The release 1.8 is withdrawn")
+	for _, flag := range []string{"", " --move", " --undo"} {
+		hasWords(t, exits(t, cli.ExitNotFound, "withdraw 1.9 --address "+address+flag), `no such release: "1.9"`, `["1.7"]`)
+	}
+	visitConsole(t, c, http.StatusNotFound, "act", url.Values{"action": {"withdraw"}, "release": {"1.9"}})
+	output("canary 1.9 0")
+	visitConsole(t, c, http.StatusSeeOther, "act", url.Values{"action": {"withdraw"}, "release": {"1.9\u00a0"}})
+	hasWords(t, output("canary --end"), "There is no canary")
 	exits(t, cli.ExitUsage, "withdraw 1.8 --move --undo --address "+address)
 	if got := output("withdraw 1.8 --move"); !strings.Contains(got, "other releases take its runs") || strings.Contains(got, "no worker") {
 		t.Errorf("the move from a withdrawn release: %s", got)

@@ -76,21 +76,27 @@ func (hs *Hubs) changeCanary(ctx context.Context, hub history.TaskHub, r api.Can
 	return api.CanaryChange{Canary: hs.layouts.Hub(hub).Canary, Warning: warning}, nil
 }
 
-// keptRunPages bounds the search of [Hubs.findKeptRun], which begins with the newest runs.
+// keptRunPages bounds the search of [Hubs.findRun], which begins with the newest runs.
 const keptRunPages = 10
 
-// findKeptRun returns an open or failed run that a release has run and that stays with it, or "". With more, it has
-// given up before the oldest runs.
+// unfinished are the statuses of runs that may still need their release.
+var unfinished = []history.Status{history.Pending, history.Running, history.Suspended, history.Failed}
+
+// findKeptRun is [Hubs.findRun] for an open or failed run that a release has run and that stays with it.
 func (hs *Hubs) findKeptRun(ctx context.Context, hub history.TaskHub, release string) (_ history.InstanceID, more bool, _ error) {
-	unfinished := []history.Status{history.Pending, history.Running, history.Suspended, history.Failed}
-	q := InstancesQuery{Hub: hub, Filter: history.Filter{Release: release, Status: unfinished}, Limit: 100}
+	return hs.findRun(ctx, hub, history.Filter{Release: release, Status: unfinished}, (*api.Instance).StaysWithRelease)
+}
+
+// findRun returns a wanted run of the release of a filter, or "". With more, it has given up before the oldest runs.
+func (hs *Hubs) findRun(ctx context.Context, hub history.TaskHub, f history.Filter, wanted func(*api.Instance) bool) (_ history.InstanceID, more bool, _ error) {
+	q := InstancesQuery{Hub: hub, Filter: f, Limit: 100}
 	for range keptRunPages {
 		list, err := hs.runs.Instances(ctx, q)
 		if err != nil {
-			return "", false, fmt.Errorf("look for the runs of release %q: %w", release, err)
+			return "", false, fmt.Errorf("look for the runs of release %q: %w", f.Release, err)
 		}
 		for _, in := range list.Instances {
-			if in.StaysWithRelease() {
+			if wanted(in) {
 				return in.Ref.ID, false, nil
 			}
 		}

@@ -1,6 +1,10 @@
 package manage
 
-import "github.com/reprise-run/reprise/api"
+import (
+	"fmt"
+
+	"github.com/reprise-run/reprise/api"
+)
 
 var (
 	// ErrRemovalRefused: of [Admin.RemoveNode]: the cluster needs the node, or it is alive.
@@ -10,3 +14,8 @@ var (
 	// ErrNoNode: the cluster has no node with that name.
 	ErrNoNode = api.Errorf(api.CodeNoNode, "no such node")
 )
+
+// notFound returns an [api.ErrNotFound] for something that is no instance.
+func notFound(format string, args ...any) error {
+	return &api.Error{Code: api.CodeNotFound, Message: fmt.Sprintf(format, args...), Err: api.ErrNotFound}
+}

@@ -39,6 +39,9 @@ func (m *Rooms) bindHubs(h api.Handlers) {
 		return m.Hubs.previewChange(ctx, r)
 	})
 	bindChange(h, api.DeleteTaskHub, func(ctx context.Context, _ api.Call, r api.TaskHubName) error {
+		if m.Hubs.isUnknown(ctx, r.TaskHub) {
+			return notFound("no such task hub: %q has no data and no settings", r.TaskHub)
+		}
 		return m.Hubs.DeleteTaskHub(ctx, r.TaskHub)
 	})
 }
@@ -62,14 +65,14 @@ func (m *Rooms) bindReleases(h api.Handlers) {
 	bindChange(h, api.EndCanary, func(ctx context.Context, c api.Call, _ api.None) error {
 		return m.Hubs.SetCanary(ctx, c.Hub, history.Canary{})
 	})
-	api.Bind(h, api.WithdrawRelease, func(ctx context.Context, c api.Call, r api.ReleaseName) (api.ReleaseChange, error) {
-		return m.Hubs.changeRelease(ctx, c.Hub, r.Release, false, false)
+	bindChange(h, api.WithdrawRelease, func(ctx context.Context, c api.Call, r api.ReleaseName) error {
+		return m.Hubs.WithdrawRelease(ctx, c.Hub, r.Release, false)
 	})
-	api.Bind(h, api.ReadmitRelease, func(ctx context.Context, c api.Call, r api.ReleaseName) (api.ReleaseChange, error) {
-		return m.Hubs.changeRelease(ctx, c.Hub, r.Release, true, false)
+	bindChange(h, api.ReadmitRelease, func(ctx context.Context, c api.Call, r api.ReleaseName) error {
+		return m.Hubs.WithdrawRelease(ctx, c.Hub, r.Release, true)
 	})
-	api.Bind(h, api.MoveRuns, func(ctx context.Context, c api.Call, r api.ReleaseName) (api.ReleaseChange, error) {
-		return m.Hubs.changeRelease(ctx, c.Hub, r.Release, false, true)
+	bindChange(h, api.MoveRuns, func(ctx context.Context, c api.Call, r api.ReleaseName) error {
+		return m.Hubs.MoveRuns(ctx, c.Hub, r.Release)
 	})
 }
 

@@ -79,7 +79,11 @@ func (ad *Admin) SafeToStopNodes(ctx context.Context, nodes ...string) (api.Stop
 			cost.Code = append(cost.Code, "all other nodes are drained, so no activity would begin, also on workers")
 		}
 		for _, node := range c.nodes {
-			repeated, atMostOnce := ad.activityCost(ctx, node, all[node])
+			if all[node] == nil {
+				cost.Silent = append(cost.Silent, string(node)+" does not answer, and may be down already")
+				continue
+			}
+			repeated, atMostOnce := ad.activityCost(ctx, node)
 			cost.Activities, cost.AtMostOnce = append(cost.Activities, repeated...), append(cost.AtMostOnce, atMostOnce...)
 		}
 		return cost, nil

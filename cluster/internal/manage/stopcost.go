@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
-	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -78,10 +77,7 @@ func (ad *Admin) inUseBy(ctx context.Context, hub history.TaskHub, f boundFuncti
 }
 
 // activityCost says which attempts a stop of a node may cut off, by what happens to them then.
-func (ad *Admin) activityCost(ctx context.Context, node peer.NodeID, info *local.NodeInfo) (repeated, atMostOnce []string) {
-	if info == nil { // it does not answer, so its attempts are lost already
-		return nil, nil
-	}
+func (ad *Admin) activityCost(ctx context.Context, node peer.NodeID) (repeated, atMostOnce []string) {
 	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
 	return ad.hosts.DescribeInterruptions(ctx, node, ad.access.Sees(ctx, "*"))

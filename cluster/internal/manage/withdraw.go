@@ -13,7 +13,7 @@ import (
 )
 
 // WithdrawRelease takes all work from the Go workers of a release, also from those that connect later. With undo, they
-// get work again. It returns when that is committed. Errors: as for [Hubs.SetTaskHub].
+// get work again. It returns when that is committed. Errors: [api.ErrNotFound], and those of [Hubs.SetTaskHub].
 func (hs *Hubs) WithdrawRelease(ctx context.Context, hub history.TaskHub, release string, undo bool) error {
 	return hs.withdraw(ctx, hub, release, undo, false)
 }
@@ -21,17 +21,6 @@ func (hs *Hubs) WithdrawRelease(ctx context.Context, hub history.TaskHub, releas
 // MoveRuns is [Hubs.WithdrawRelease], and also lets other releases take the runs that would wait for this one.
 func (hs *Hubs) MoveRuns(ctx context.Context, hub history.TaskHub, release string) error {
 	return hs.withdraw(ctx, hub, release, false, true)
-}
-
-// changeRelease is [Hubs.withdraw] with a warning if the name of the release may be wrong.
-func (hs *Hubs) changeRelease(ctx context.Context, hub history.TaskHub, release string, undo, move bool) (change api.ReleaseChange, err error) {
-	name := history.ReleaseName(release)
-	known := (undo || move) && hs.hosts.IsWithdrawn(hub, name) // then its workers are usually stopped
-	connected := slices.Contains(hs.hosts.ConnectedReleases(hub), name)
-	if err = hs.withdraw(ctx, hub, release, undo, move); err == nil && !known && !connected {
-		change.Warning = fmt.Sprintf(`the change is made, but no worker of release %q is connected; "reprise releases" shows the names`, name)
-	}
-	return change, err
 }
 
 // withdraw withdraws a release, or with undo gives it work again. With move, other releases may take its runs.
@@ -43,8 +32,8 @@ func (hs *Hubs) withdraw(ctx context.Context, hub history.TaskHub, release strin
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	name := history.ReleaseName(release)
-	if meant := fleet.Meant(name, hs.hosts.ConnectedReleases(hub)); meant != "" && !undo && !hs.hosts.IsWithdrawn(hub, name) {
-		return fmt.Errorf("%w: no worker of release %q is connected; did you mean %q?", api.ErrInvalid, release, meant)
+	if err := hs.checkRelease(ctx, hub, name, undo); err != nil {
+		return err
 	}
 	return hs.changeHub(ctx, hub, func(to peer.NodeID, cluster string) error {
 		if undo {
@@ -54,6 +43,35 @@ func (hs *Hubs) withdraw(ctx context.Context, hub history.TaskHub, release strin
 		}
 		return hs.control.AskToWithdraw(ctx, to, cluster, hub, name, undo, move)
 	})
+}
+
+// checkRelease returns an error unless a task hub knows a release. A mistyped name would leave the bad release at work.
+func (hs *Hubs) checkRelease(ctx context.Context, hub history.TaskHub, name string, undo bool) error {
+	if err := hs.router.AwaitLayout(ctx); err != nil {
+		return err
+	}
+	_ = hs.admin.fetchNewestLayout(ctx) // without a leader, the change waits for the next one
+	connected := hs.hosts.ConnectedReleases(hub)
+	if slices.Contains(connected, name) || hs.hosts.IsWithdrawn(hub, name) {
+		return nil
+	}
+	if meant := fleet.Meant(name, connected); meant != "" && !undo {
+		return fmt.Errorf("%w: no worker of release %q is connected; did you mean %q?", api.ErrInvalid, name, meant)
+	}
+	if hs.layouts.Hub(hub).Canary.Release == name || hs.goIndex.MayReturn(hub, name) > 0 {
+		return nil
+	}
+	for _, statuses := range [][]history.Status{unfinished, nil} { // newer runs that have completed may hide the former
+		id, _, err := hs.findRun(ctx, hub, history.Filter{Release: name, Status: statuses}, func(*api.Instance) bool { return true })
+		if err != nil || id != "" {
+			return err
+		}
+	}
+	others := "no Go worker is connected"
+	if slices.Sort(connected); len(connected) > 0 {
+		others = fmt.Sprintf("the workers have the releases %q", slices.Compact(connected))
+	}
+	return notFound("no such release: %q has no workers and no recent runs, and is not the canary; %s", name, others)
 }
 
 // checkReadmission returns an error if only its withdrawal keeps other releases from the runs of a release.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
 )
 
 // The HTTP API has no client that would repeat these requests.
@@ -34,6 +35,9 @@ func TestChangesWaitForTheNextSystemLeader(t *testing.T) {
 				survivor := w.nodes["n1"]
 				if d.Partitions[0].Leader == "n1" {
 					survivor = w.nodes["n2"]
+				}
+				if err := survivor.SetCanary(w.within(time.Minute), "shop", history.Canary{Release: "v2"}); err != nil {
+					t.Fatal(err)
 				}
 				w.crash(d.Partitions[0].Leader)
 				if err := change(w.within(time.Minute), survivor, d); err != nil {

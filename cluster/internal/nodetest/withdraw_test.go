@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 )
@@ -40,6 +41,29 @@ func TestTheRunsOfAWithdrawnReleaseMoveToOneWithASimilarName(t *testing.T) {
 		s.taxing("20270102a", newRules, &bankIsUp)
 		s.moveRuns("20270102")
 		s.wantOutcome("1200", open...)
+	})
+}
+
+func TestAReleaseWithoutWorkersIsKnownByItsRuns(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		bad := s.release("v2", "n1", nil)
+		settleWork()
+		s.sales("open", "waits", 5)
+		settleWork()
+		bad.stop()
+		for _, name := range []string{"n1", "n2", "n3"} {
+			s.crash(name)
+			s.start(name, 3)
+			s.ready()
+		}
+		s.release("v1", "n1", nil)
+		if err := s.liveNode().WithdrawRelease(s.within(time.Minute), "default", "v22", false); !errors.Is(err, api.ErrNotFound) {
+			t.Errorf("the withdrawal of a mistyped name: %v", err)
+		}
+		s.withdraw("v2", false)
+		if _, uses := s.releases(); uses["v2"].Open != 5 || uses["v2"].Recent != 5 || uses[""].Open != 0 || uses["v22"].Withdrawn {
+			t.Errorf("the releases are %+v", uses)
+		}
 	})
 }
 

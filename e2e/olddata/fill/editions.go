@@ -31,8 +31,12 @@ func (f *filler) addEditions(batch string) {
 
 	hub := history.TaskHub(batch + "-edition")
 	must(f.client.SetTaskHub(f.ctx, hub, &history.HubSettings{}))
-	must(f.client.InTaskHub(hub).WithdrawRelease(f.ctx, "bad"))
-	must(f.client.InTaskHub(hub).MoveRuns(f.ctx, "moved"))
+	c := f.client.InTaskHub(hub)
+	for release, withdraw := range map[string]func(context.Context, string) error{"bad": c.WithdrawRelease, "moved": c.MoveRuns} {
+		must(c.SetCanary(f.ctx, history.Canary{Release: release})) // so the task hub knows the release
+		must(withdraw(f.ctx, release))
+	}
+	must(c.EndCanary(f.ctx))
 }
 
 // addCanceledCalls adds calls that were canceled while they ran. In the last batch, one is still in its grace period.

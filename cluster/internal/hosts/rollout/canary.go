@@ -287,15 +287,22 @@ func (x *Index) Describe(hub history.TaskHub, c history.Canary, parts []partitio
 			}
 		}
 	}
+	orHome := func(program, home string) string { // a canary and a withdrawn release keep their runs without workers
+		if u := uses[home]; program == "" && u != nil && (u.Withdrawn || home == c.Release) {
+			return home
+		}
+		return program
+	}
 	for _, t := range x.recent(hub, c, parts) {
 		if t.isTried() {
-			count(of(t.program), &t)
+			count(of(orHome(t.program, t.Home)), &t)
 		}
 	}
 	for _, part := range parts {
 		d.AtLeast = d.AtLeast || part.AtLeast
 		for _, o := range part.Open {
 			program, _ := x.programOf(hub, o.Release)
+			program = orHome(program, o.Home)
 			of(program).Open += o.Count
 			for _, binder := range binders[history.Work{Kind: history.OrchestratorWork, Name: o.Name}] {
 				if program == "" && binder != c.Release {

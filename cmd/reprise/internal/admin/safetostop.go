@@ -83,7 +83,7 @@ until the last ones are ready, and ask again.`,
 					return err
 				}
 			} else {
-				for _, w := range warnings {
+				for _, w := range append(warnings, cost.Silent...) {
 					p.Note("warning: %s", w)
 				}
 			}

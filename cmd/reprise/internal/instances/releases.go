@@ -24,7 +24,7 @@ func ReleasesCommand(p *cli.Program) *cobra.Command {
 on it. FAILURES says how many of its newest runs have failed, are parked because of
 their code, or have a step that keeps failing. With a canary, only runs count that
 began since it got its share.
-The row "(others)" sums up nodes, and releases whose workers have left.`,
+The row "(others)" sums up nodes, and releases whose workers have left and that keep no runs.`,
 		Example: "  reprise releases",
 		Args:    cobra.NoArgs,
 	}

@@ -53,12 +53,8 @@ Runs that began under old rules do not wait, but move at once.`,
 		} else if move {
 			op, state = api.MoveRuns, "is withdrawn, and other releases take its runs"
 		}
-		change, err := client.Do(ctx, c, op, api.ReleaseName{Release: release})
-		if err != nil {
+		if _, err := client.Do(ctx, c, op, api.ReleaseName{Release: release}); err != nil {
 			return err
-		}
-		if change.Warning != "" {
-			p.Note("%s", change.Warning)
 		}
 		if t.Output == "json" {
 			return p.PrintJSON(map[string]any{"release": release, "withdrawn": !undo})
