@@ -21,6 +21,7 @@ type entities struct {
 
 func loadEntities(ctx context.Context, v *visit) (_ any, err error) {
 	var l entities
+	v.query = trimmed(v.query, "prefix")
 	prefix := history.InstanceID("@" + strings.TrimPrefix(v.Get("prefix"), "@"))
 	l.Entities, l.Cursor, err = v.client.EntitiesPage(ctx, prefix, v.Get("cursor"), pageRows)
 	if err != nil {

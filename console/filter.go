@@ -1,12 +1,14 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
@@ -31,44 +33,93 @@ func timesOf(f *client.Filter) map[string]*time.Time {
 	}
 }
 
-// parseFilter reads a filter from the parameters of a view.
+// parseFilter reads a filter from the parameters of a view. With an error, it returns none of it: a part would select more.
 func parseFilter(query url.Values) (f client.Filter, err error) {
 	for name, text := range textsOf(&f) {
 		*text = query.Get(name)
 	}
 	for name, at := range timesOf(&f) {
 		if *at, err = pastTime(query.Get(name), query.Get("zone")); err != nil {
-			return f, badInput("%s %w", name, err)
+			return client.Filter{}, badInput("%s %w", strings.ReplaceAll(name, "-", " "), err)
 		}
 	}
 	if f.WaitsFor != "" {
 		wait, err := history.ParseWait(f.WaitsFor)
 		if err != nil {
-			return f, inputError{err}
+			return client.Filter{}, inputError{err}
 		}
 		f.WaitsFor = wait.String()
 	}
 	for text := range strings.FieldsSeq(strings.ReplaceAll(query.Get("status"), ",", " ")) {
 		status, err := history.ParseStatus(text)
 		if err != nil {
-			return f, inputError{err}
+			return client.Filter{}, inputError{err}
 		}
 		f.Status = append(f.Status, status)
 	}
-	f.TopLevel = query.Get("top-level") != ""
-	f.Tags = map[string]string{}
-	for _, tag := range query["tag"] {
-		if key, value, ok := strings.Cut(tag, "="); ok {
-			f.Tags[key] = value
-		} else if tag != "" {
-			return f, badInput("the tag %q needs the form key=value", tag)
-		}
+	if f.Status == nil && query.Get("status") != "" {
+		return client.Filter{}, badInput("%q names no status", query.Get("status"))
 	}
-	typed := slices.DeleteFunc(slices.Clone(query["where"]), func(text string) bool { return text == "" }) // the form has an empty field
-	if f.Where, err = tagfilter.Parse(typed...); err != nil {
-		return f, inputError{err}
+	f.TopLevel = query.Get("top-level") != ""
+	if f.Tags, err = tagfilter.ParseTags(filled(query["tag"])...); err != nil {
+		return client.Filter{}, badInput("the tag %w", err)
+	}
+	if f.Where, err = tagfilter.Parse(filled(query["where"])...); err != nil {
+		return client.Filter{}, inputError{err}
 	}
 	return f, nil
+}
+
+// filled leaves out the empty fields of a form.
+func filled(texts []string) []string {
+	return slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return text == "" })
+}
+
+// Typed returns the values of a field as they were typed, also if the filter has a mistake.
+func (v *visit) Typed(name string) []string { return filled(v.query[name]) }
+
+// trimmed returns parameters without the space and the invisible characters that came along when some were pasted.
+func trimmed(query url.Values, names ...string) url.Values {
+	trim := func(text string) string {
+		return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
+	}
+	query = maps.Clone(query)
+	for _, name := range names {
+		texts := slices.Clone(query[name])
+		for i, text := range texts {
+			texts[i], query[name] = trim(text), texts
+			if key, value, ok := strings.Cut(text, "="); ok && name == "tag" {
+				texts[i] = trim(key) + "=" + trim(value)
+			}
+		}
+	}
+	return query
+}
+
+// trimFilter trims the filter of a list of instances, unless it finds some as it is: IDs and tags may have such spaces.
+func (v *visit) trimFilter(ctx context.Context) {
+	var f client.Filter
+	query := trimmed(v.query, slices.Concat(slices.Collect(maps.Keys(textsOf(&f))), slices.Collect(maps.Keys(timesOf(&f))), []string{"tag", "where"})...)
+	if maps.EqualFunc(query, v.query, slices.Equal) {
+		return
+	}
+	if f, err := parseFilter(v.query); err == nil {
+		if page, _ := v.client.ListPage(ctx, f, client.WithPageSize(1)); len(page.Instances) > 0 { // the list itself reports errors
+			return
+		}
+	}
+	v.query = query
+}
+
+// Listed counts the rows of a list for which the cluster has no count. next is the cursor of the next page.
+func (v *visit) Listed(rows int, noun, next string) string {
+	switch {
+	case next != "":
+		return count(rows, noun) + " on this page, and more on the next"
+	case v.Get("cursor") != "":
+		return count(rows, noun) + " on this last page"
+	}
+	return count(rows, noun)
 }
 
 // pastTime reads a time of a filter. A date is in UTC. A time of day is in the zone in which the browser shows

@@ -55,12 +55,15 @@ func number(n any) string {
 	return text
 }
 
-// count returns an integer with a noun whose plural ends with s.
+// count returns an integer with a noun whose plural is regular.
 func count(n any, noun string) string {
-	if number(n) != "1" {
-		noun += "s"
+	if number(n) == "1" {
+		return "1 " + noun
 	}
-	return number(n) + " " + noun
+	if stem, ok := strings.CutSuffix(noun, "ity"); ok {
+		noun = stem + "itie"
+	}
+	return number(n) + " " + noun + "s"
 }
 
 const day = 24 * time.Hour

@@ -22,12 +22,11 @@ type instances struct {
 	client.Page
 	Filter   client.Filter
 	Filtered bool
-	// Where has the conditions on tags as they were typed, so that a person can correct them.
-	Where []string
+	// Narrowed says that the filter has more than a status.
+	Narrowed bool
 	// Mistake is what is wrong with the filter.
 	Mistake error
-	// Statuses and Total are from counters, so they know only the name. Counted says that this is all of
-	// the filter.
+	// Statuses and Total count what fits the filter, whatever its status. They are only valid if Counted is set.
 	Statuses []statusCount
 	Total    int64
 	Counted  bool
@@ -40,21 +39,19 @@ type instances struct {
 }
 
 func loadInstances(ctx context.Context, v *visit) (_ any, err error) {
-	l := instances{Where: v.query["where"]}
+	v.trimFilter(ctx)
+	var l instances
 	if l.Filter, l.Mistake = parseFilter(v.query); l.Mistake != nil {
 		return l, nil
 	}
 	query := filterQuery(l.Filter)
 	l.Filtered = len(query) > 0
-	l.Filter.TopLevel = l.Filter.TopLevel || !l.Filtered // a search finds children, too
-	query.Del("name")
 	query.Del("status")
-	l.Counted = len(query) == 0
-	counts, err := v.client.CountBy(ctx, client.Filter{Name: l.Filter.Name}, client.ByStatus)
-	if err != nil && !errors.Is(err, client.ErrIncomplete) { // the page says that, too
+	l.Narrowed = len(query) > 0
+	if err := l.count(ctx, v); err != nil {
 		return nil, err
 	}
-	l.Statuses, l.Total = statusCounts(counts)
+	l.Filter.TopLevel = l.Filter.TopLevel || !l.Filtered // a search finds children, too
 	if err := l.readRows(ctx, v); err != nil {
 		return nil, err
 	}
@@ -71,6 +68,40 @@ func loadInstances(ctx context.Context, v *visit) (_ any, err error) {
 		}
 	}
 	return l, nil
+}
+
+// countPatience is how long a list waits for its count. For most filters, the leaders must look at each instance.
+const countPatience = time.Second
+
+// count counts the instances of the filter, unless that takes long.
+func (l *instances) count(ctx context.Context, v *visit) error {
+	brief, cancel := context.WithTimeout(ctx, countPatience)
+	defer cancel()
+	anyStatus := l.Filter
+	anyStatus.Status = nil
+	counts, err := v.client.CountBy(brief, anyStatus, client.ByStatus)
+	if l.Counted = err == nil || errors.Is(err, client.ErrIncomplete); !l.Counted && brief.Err() == nil { // the page says both
+		return err
+	}
+	l.Statuses, l.Total = statusCounts(counts)
+	return nil
+}
+
+// Matches says how many instances fit the filter.
+func (l instances) Matches() string {
+	var n int64
+	for _, s := range l.Statuses {
+		if len(l.Filter.Status) == 0 || slices.Contains(l.Filter.Status, s.Status) {
+			n += s.Count
+		}
+	}
+	switch {
+	case !l.Counted:
+		return "It takes too long to count these instances. Each action counts them before it asks you."
+	case !l.Filtered:
+		return count(n, "instance") + ", including children"
+	}
+	return count(n, "instance")
 }
 
 // readRows reads the page. The parameter "newest" keeps new instances from pushing its rows down.

@@ -3,10 +3,11 @@ package console
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkview"
 )
 
 // unhandled answers: what has no code dealt with?
@@ -18,31 +19,37 @@ type unhandled struct {
 // Kinds are the choices of the filter.
 func (unhandled) Kinds() []history.UnhandledKind { return history.UnhandledKinds() }
 
-func loadUnhandled(ctx context.Context, v *visit) (any, error) { return readUnhandled(ctx, v) }
-
-func readUnhandled(ctx context.Context, v *visit) (l unhandled, err error) {
-	filter := history.UnhandledFilter{ID: v.id(), IDPrefix: history.InstanceID(v.Get("prefix"))}
-	if kind := v.Get("kind"); kind != "" {
-		filter.Kinds = []history.UnhandledKind{history.UnhandledKind(kind)}
+func loadUnhandled(ctx context.Context, v *visit) (any, error) {
+	v.query = trimmed(v.query, "prefix")
+	filter, err := unhandledFilter(v)
+	l := unhandled{Cursor: v.Get("cursor")}
+	for more := err == nil; more; more = err == nil && len(l.Items) == 0 && l.Cursor != "" {
+		l.Items, l.Cursor, err = v.client.UnhandledPage(ctx, filter, l.Cursor)
 	}
-	if until := v.Get("until"); until != "" {
-		if filter.Until, err = time.Parse(time.RFC3339Nano, until); err != nil {
-			return l, fmt.Errorf("%w: until: %w", client.ErrInvalid, err)
-		}
-	}
-	for l.Cursor = v.Get("cursor"); ; {
-		if l.Items, l.Cursor, err = v.client.UnhandledPage(ctx, filter, l.Cursor); err != nil || len(l.Items) > 0 || l.Cursor == "" {
-			return l, err
-		}
-	}
+	return l, err
 }
 
-// shownDismissals is how many items the dialog names.
-const shownDismissals = 20
+func unhandledFilter(v *visit) (f history.UnhandledFilter, err error) {
+	f = history.UnhandledFilter{ID: v.id(), IDPrefix: history.InstanceID(v.Get("prefix"))}
+	if kind := v.Get("kind"); kind != "" {
+		f.Kinds = []history.UnhandledKind{history.UnhandledKind(kind)}
+	}
+	if until := v.Get("until"); until != "" {
+		if f.Until, err = time.Parse(time.RFC3339Nano, until); err != nil {
+			return f, badInput("the parameter until: %w", err)
+		}
+		f.Until = history.Bound(f.Until)
+	}
+	return f, nil
+}
 
-// planDismiss plans to dismiss the page of items that the same parameters list.
+// planDismiss plans to dismiss all items that the same parameters list.
 func planDismiss(ctx context.Context, v *visit) (*plan, error) {
-	l, err := readUnhandled(ctx, v)
+	filter, err := unhandledFilter(v)
+	if err != nil {
+		return nil, err
+	}
+	d, err := bulkview.PlanDismissal(ctx, v.client, filter)
 	if err != nil {
 		return nil, err
 	}
@@ -50,24 +57,24 @@ func planDismiss(ctx context.Context, v *visit) (*plan, error) {
 	if v.id() != "" && v.Get("until") == "" { // the links of the list have a time
 		p.Back = v.Of(v.id())
 	}
-	if len(l.Items) == 0 {
+	if d.Count == 0 {
 		p.Refusal = "There is nothing to dismiss."
 		return p, nil
 	}
-	var newest time.Time
-	var items int64
-	for i, u := range l.Items {
-		items += u.Count()
-		if u.Time.After(newest) {
-			newest = u.Time
-		}
-		if i < shownDismissals {
-			p.Consequences = append(p.Consequences, fmt.Sprintf("No longer listed for %s: %s (%s).", u.Entity, u.Operation, history.Shorten(u.Failure.Text(), 200)))
-		}
+	newest := slices.MaxFunc(d.Newest, func(a, b history.Unhandled) int { return a.Time.Compare(b.Time) })
+	p.Seen = fmt.Sprint(d.Count, " ", iso(newest.Time))
+	p.Consequences = []string{
+		fmt.Sprintf("Deletes %s with their data.", count(d.Count, "item")),
+		"Earlier executions that were kept for steps to check are deleted. Retention and purges no longer spare the runs.",
 	}
-	p.Seen = fmt.Sprint(items, " ", iso(newest))
-	p.Consequences = append(p.Consequences, fmt.Sprintf("Deletes %s with their data, and the older ones of the same IDs and kinds.", count(items, "item")),
-		"Earlier executions that were kept for steps to check are deleted. Retention no longer spares the runs.")
-	p.do = func() (string, error) { return p.Back, v.client.Dismiss(ctx, l.Items...) }
+	rest := d.Count
+	for _, u := range d.First {
+		rest -= u.Count()
+		p.Consequences = append(p.Consequences, fmt.Sprintf("No longer listed for %s: %s (%s).", u.Entity, u.Operation, history.Shorten(u.Failure.Text(), 200)))
+	}
+	if rest > 0 {
+		p.Consequences = append(p.Consequences, fmt.Sprintf("And %s more.", number(rest)))
+	}
+	p.do = func() (string, error) { return p.Back, v.client.Dismiss(ctx, d.Newest...) }
 	return p, nil
 }

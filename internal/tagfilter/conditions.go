@@ -126,6 +126,25 @@ var (
 	oneValue = regexp.MustCompile(valueForm)
 )
 
+// ParseTags reads tags of the form "key=value", all of which a run must have. Without texts, the map is nil.
+func ParseTags(texts ...string) (tags map[string]string, _ error) {
+	for _, text := range texts {
+		key, value, ok := strings.Cut(text, "=")
+		if !ok || key == "" {
+			return nil, fmt.Errorf("%.100q: want key=value", text)
+		}
+		if other, ok := tags[key]; ok && other != value {
+			return nil, fmt.Errorf("%.100q has two values, which no run can have; for either of them, write the condition '%s'",
+				key, history.TagCondition{Key: key, Operator: history.TagIn, Values: []string{other, value}})
+		}
+		if tags == nil {
+			tags = map[string]string{}
+		}
+		tags[key] = value
+	}
+	return tags, nil
+}
+
 // Parse reads conditions such as "region in eu,us", "region=eu", "sku^=AB-", "total>=99.5" and
 // "due<2027-01-31". Keys and values may be in double quotes, with the escapes of Go.
 func Parse(texts ...string) (all []history.TagCondition, err error) {

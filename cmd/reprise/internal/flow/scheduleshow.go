@@ -66,22 +66,23 @@ func printNext(p *cli.Program, v schedule.View, now time.Time, here *time.Locati
 	differs := slices.ContainsFunc(v.Next, func(t time.Time) bool {
 		return t.In(zone).Format(time.DateTime) != t.In(here).Format(time.DateTime)
 	})
+	w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
+	row := func(next, yours, in string) {
+		if cli.Printf(w, "%s", next); differs {
+			cli.Printf(w, "\t%s", yours)
+		}
+		if v.Status != schedule.Paused {
+			cli.Printf(w, "\t%s", in)
+		}
+		cli.Printf(w, "\n")
+	}
 	title := "NEXT"
 	if v.Status == schedule.Paused {
 		title = "NEXT, IF RESUMED"
 	}
-	w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
-	if differs {
-		cli.Printf(w, "%s\tYOUR TIME\tIN\n", title)
-	} else {
-		cli.Printf(w, "%s\tIN\n", title)
-	}
+	row(title, "YOUR TIME", "IN")
 	for _, t := range v.Next {
-		cli.Printf(w, "%s\t", momentIn(t, zone))
-		if differs {
-			cli.Printf(w, "%s\t", momentIn(t, here))
-		}
-		cli.Printf(w, "%s\n", units.Duration(max(t.Sub(now), 0)))
+		row(momentIn(t, zone), momentIn(t, here), units.Duration(max(t.Sub(now), 0)))
 	}
 	return w.Flush()
 }

@@ -81,17 +81,10 @@ func (f *filterFlags) filter(now time.Time) (client.Filter, error) {
 	if f.failure != "" && len(out.Status) > 0 && !slices.Contains(out.Status, history.Failed) {
 		return out, cli.Usage("--failure selects failed orchestrations, so it does not go together with --status %s", strings.Join(f.status, ","))
 	}
-	for _, text := range f.tags {
-		key, value, ok := strings.Cut(text, "=")
-		if !ok || key == "" {
-			return out, cli.Usage("--tag %q: want key=value", text)
-		}
-		if out.Tags == nil {
-			out.Tags = make(map[string]string)
-		}
-		out.Tags[key] = value
-	}
 	var err error
+	if out.Tags, err = tagfilter.ParseTags(f.tags...); err != nil {
+		return out, cli.Usage("--tag %w", err)
+	}
 	if out.Where, err = tagfilter.Parse(f.where...); err != nil {
 		return out, cli.Usage("--where: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkview"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/settings"
@@ -70,31 +71,22 @@ Without an ID, the command asks first. With --until, items stay that have come s
 	confirm.Flag(cmd)
 	filter := unhandledFlags(cmd)
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
-		var newest []history.Unhandled // of each ID and kind
-		var count int64
-		for u, err := range c.Unhandled(ctx, *filter) {
-			if err != nil {
-				return err
-			}
-			count += u.Count()
-			if last := len(newest) - 1; last < 0 || newest[last].Entity != u.Entity || newest[last].Kind != u.Kind {
-				newest = append(newest, history.Unhandled{Kind: u.Kind, Entity: u.Entity, Time: u.Time})
-			} else if u.Time.After(newest[last].Time) {
-				newest[last].Time = u.Time
-			}
+		d, err := bulkview.PlanDismissal(ctx, c, *filter)
+		if err != nil {
+			return err
 		}
-		if filter.ID == "" && count > 0 {
-			if err := confirm.Ask(ctx, p, "delete %d unhandled items in task hub %q, with their data", count, c.TaskHubName()); err != nil {
+		if filter.ID == "" && d.Count > 0 {
+			if err := confirm.Ask(ctx, p, "delete %d unhandled items in task hub %q, with their data", d.Count, c.TaskHubName()); err != nil {
 				return err
 			}
 		}
-		if err := c.Dismiss(ctx, newest...); err != nil {
+		if err := c.Dismiss(ctx, d.Newest...); err != nil {
 			return err
 		}
 		if t.Output == "json" {
-			return p.PrintJSON(map[string]int64{"dismissed": count})
+			return p.PrintJSON(map[string]int64{"dismissed": d.Count})
 		}
-		return cli.Printf(p.Stdout, "dismissed %d\n", count)
+		return cli.Printf(p.Stdout, "dismissed %d\n", d.Count)
 	})
 	return cmd
 }
@@ -108,6 +100,11 @@ func unhandledFlags(cmd *cobra.Command) *history.UnhandledFilter {
 	cmd.Flags().StringVar(&until, "until", "", "only those up to this `TIME`")
 	settings.MarkFilters(cmd.Flags(), "kind", "prefix", "until")
 	cmd.Args = func(_ *cobra.Command, args []string) (err error) {
+		for _, flag := range cli.Given(cmd.Flags()) { // perhaps from a variable that is not set
+			if settings.IsFilter(flag) && len(parse.List(flag.Value.String())) == 0 {
+				return fmt.Errorf("--%s is empty; give it a value, or leave it out", flag.Name)
+			}
+		}
 		switch f = (history.UnhandledFilter{IDPrefix: history.InstanceID(prefix)}); {
 		case len(args) > 1:
 			return fmt.Errorf("want at most one ID, got %d arguments", len(args))
