@@ -19,6 +19,9 @@ const (
 	LeaderTimeoutKey = "reprise-leader-timeout"
 )
 
+// HistoryKey is in the header of the answer with a history, and names its execution.
+const HistoryKey = "reprise-history-of-bin"
+
 // The keys in the trailer of a call that has failed.
 const (
 	// ErrorKey has the [Code], unless the gRPC status tells it alone.

@@ -12,6 +12,8 @@ type StatusRequest struct {
 	Instance InstanceRef
 	Run      Run
 	Payloads bool // read also its input, output and custom status
+	// Execution is the current one, or one of [Instance].Earlier. Empty: the current one.
+	Execution history.ExecutionID `msgpack:",omitempty"`
 }
 
 // WaitRequest waits until an instance has begun, or until it has ended.

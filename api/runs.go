@@ -14,7 +14,7 @@ var (
 		Name: "Start", Need: Operator, Effect: Changes, Adds: true,
 		Summary: "Starts an orchestration. Over HTTP, it refuses the name of an orchestrator that nobody runs.",
 	})
-	GetInstance = declare[OneInstance, RunStatus](Operation{
+	GetInstance = declare[InstanceParams, RunStatus](Operation{
 		Name: "GetInstance", Need: Reader,
 		Summary: "Returns the status of an orchestration, with its input, its output and what it waits for.",
 	})
@@ -73,6 +73,13 @@ type Started struct {
 	Run history.ExecutionID `json:"executionId"`
 	// Started is false if the run was there before.
 	Started bool `json:"started"`
+}
+
+// InstanceParams is the request of [GetInstance].
+type InstanceParams struct {
+	ID history.InstanceID `json:"instanceId"`
+	// Execution is an earlier one whose history is kept. Empty: the current one.
+	Execution history.ExecutionID `json:"executionId,omitempty"`
 }
 
 // WaitParams is the request of [Wait].

@@ -35,7 +35,8 @@ type RunStatus struct {
 
 	// HistoryEvents is the number of events in the history of the current execution.
 	HistoryEvents int64 `json:"historyEvents"`
-	// Earlier are the executions before the current one whose histories the task hub keeps, oldest first.
+	// Earlier are the executions before the current one whose histories are kept, oldest first. The status of one of them
+	// has the same list.
 	Earlier []history.EarlierExecution `json:"earlier,omitempty"`
 	// Causes say why the instance stands still. Waiting has the same as text for people.
 	Causes  []history.Cause `json:"causes,omitempty"`
@@ -87,6 +88,16 @@ func (in *Instance) RunStatus() RunStatus {
 		s.Queue, s.QueueKey = in.Queue.Queue, in.Queue.Key
 	}
 	return s
+}
+
+// AsEarlier returns the item of Earlier that the status describes; nil if it describes the current execution.
+func (s RunStatus) AsEarlier() *history.EarlierExecution {
+	for _, e := range s.Earlier {
+		if e.ID == s.Execution {
+			return &e
+		}
+	}
+	return nil
 }
 
 // jsonForm returns a struct through which encoding/json reads and writes the status, with its payloads as values.

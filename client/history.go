@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
@@ -48,6 +49,9 @@ func (c *Client) History(ctx context.Context, id history.InstanceID, execution h
 				if err != nil {
 					return err
 				}
+				if header, _ := stream.Header(); len(header[api.HistoryKey]) > 0 { // Recv reports its error
+					execution = history.ExecutionID(header[api.HistoryKey][0]) // later attempts must read the same execution
+				}
 				for _, m := range chunk.GetEvents() {
 					if at++; at <= yielded {
 						continue // an earlier attempt has yielded it
@@ -57,7 +61,7 @@ func (c *Client) History(ctx context.Context, id history.InstanceID, execution h
 						return fmt.Errorf("%w: %w", ErrNotSupported, err)
 					}
 					if started, ok := e.Body.(*history.ExecutionStarted); ok && execution == "" && started.ForkOf == "" {
-						execution = started.ExecutionID // later attempts must read the same execution
+						execution = started.ExecutionID // a node of release 0.6 sends no header
 					}
 					yielded = at
 					if !yield(e, nil) {

@@ -48,6 +48,7 @@ func detailFromWire(m *reprisev1.GetInstanceDetailResponse) Instance {
 	for _, e := range m.GetEarlier() {
 		in.Earlier = append(in.Earlier, history.EarlierExecution{
 			ID: history.ExecutionID(e.GetExecutionId()), Version: e.GetVersion(), Ended: wire.Time(e.GetEnded()), Events: e.GetEvents(), Bytes: e.GetBytes(),
+			ReplacedBy: history.Action(e.GetReplacedBy()), Next: history.ExecutionID(e.GetNextExecutionId()), Status: history.Status(e.GetStatus()), Release: e.GetRelease(),
 		})
 	}
 	in.Deadline = wire.Time(m.GetDeadline())
@@ -71,6 +72,17 @@ func (c *Client) Status(ctx context.Context, id history.InstanceID) (Instance, e
 	in := detailFromWire(m)
 	c.openCauses(&in)
 	return in, nil
+}
+
+// StatusOf is [Client.Status] for the current execution, or for one of [Instance].Earlier. Of an earlier one it has the
+// status, the input, and the result or failure.
+func (c *Client) StatusOf(ctx context.Context, id history.InstanceID, execution history.ExecutionID) (Instance, error) {
+	if execution == "" {
+		return c.Status(ctx, id)
+	}
+	in, err := Do(ctx, c, api.GetInstance, api.InstanceParams{ID: id, Execution: execution})
+	c.openCauses(&in)
+	return in, err
 }
 
 // Wait returns when the instance has ended. It does not poll. The error is [ErrNotFound] if

@@ -31,6 +31,10 @@ func loadInstance(ctx context.Context, v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if e := v.execution(); slices.ContainsFunc(in.Earlier, func(old history.EarlierExecution) bool { return old.ID == e }) {
+		old, err := v.client.StatusOf(ctx, in.ID, e)
+		return instance{Instance: old, Past: func() *past { return v.pastOf(ctx, old) }}, err
+	}
 	refusals, err := v.client.Refusals(ctx, in.ID)
 	if err != nil {
 		return nil, err

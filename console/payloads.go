@@ -35,7 +35,7 @@ func (p runPayload) Copy() string {
 
 // exportPayload sends a whole payload as a file.
 func exportPayload(ctx context.Context, w http.ResponseWriter, v *visit) error {
-	in, err := v.client.Status(client.Dispensable(ctx), v.id())
+	in, err := v.client.StatusOf(client.Dispensable(ctx), v.id(), v.execution())
 	if err != nil {
 		return err
 	}

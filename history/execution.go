@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// EarlierExecution is an execution that has continued as new or was replaced, and whose history is kept: because of
+// EarlierExecution is an execution whose history is kept: because a rewind or a restart has replaced it, because of
 // [HubSettings].KeepExecutions, or because it has a [StepToCheck].
 type EarlierExecution struct {
 	ID      ExecutionID `json:"executionId"`
@@ -14,6 +14,14 @@ type EarlierExecution struct {
 	Ended   time.Time   `json:"ended"`
 	Events  int64       `json:"events"`
 	Bytes   int64       `json:"bytes"` // as stored
+	// ReplacedBy is rewind or restart, if one of them has replaced it. Only then the fields below are set.
+	ReplacedBy Action `json:"replacedBy,omitempty" msgpack:",omitempty"`
+	// Next is the execution that has taken its place.
+	Next ExecutionID `json:"next,omitempty" msgpack:",omitempty"`
+	// Status is how it had ended.
+	Status Status `json:"status,omitzero" msgpack:",omitempty"`
+	// Release has run its orchestrator last.
+	Release string `json:"release,omitempty" msgpack:",omitempty"`
 }
 
 type (

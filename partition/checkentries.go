@@ -159,7 +159,7 @@ func DismissChecks(s Store, a Address, r *Record, until time.Time, keep int) (er
 	}
 	c.rewound = slices.DeleteFunc(slices.Clone(c.rewound), func(x rewoundCheck) bool { return seen(*x.step) })
 	r.checks = &c
-	if r.Earlier, err = trimEarlier(s, a, r.Earlier, keep, r.checks, r.Execution); err != nil {
+	if r.Earlier, err = trimEarlier(s, a, r.Earlier, keep, maxReplaced, r.checks, r.Execution); err != nil {
 		return err
 	}
 	if r.Listing != NotListed {

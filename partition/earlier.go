@@ -10,10 +10,15 @@ import (
 
 // If the task hub keeps executions, a continue-as-new leaves the history where it is, adds the last episode, and lists
 // it in the record. Such a history never changes again, and shares no payload with another one. Only people read it.
-// In any task hub, the same is done for an execution with a step to check, also if another run replaces it.
+// In any task hub, the same is done for an execution with a step to check, also if another run replaces it, and for
+// one that a restart replaces. A rewind cuts the history in place, so it lists a copy.
 
-// maxEarlierBytes bounds the histories of an instance's earlier executions. The newest one stays whatever its size.
-const maxEarlierBytes = 128 << 20
+const (
+	// maxEarlierBytes bounds the histories of an instance's earlier executions. The newest one stays whatever its size.
+	maxEarlierBytes = 128 << 20
+	// maxReplaced is how many executions stay that rewinds and restarts have replaced.
+	maxReplaced = 10
+)
 
 // Earlier is an execution that has continued as new or was replaced, and whose history is still stored.
 type Earlier struct {
@@ -57,20 +62,27 @@ func retireHistory(s Store, a Address, r *Record, t Turn, next *checks) (stay []
 	if err != nil {
 		return nil, err
 	}
-	return trimEarlier(s, a, stay, t.KeepExecutions, next, history.NextExecution(r.Execution))
+	return trimEarlier(s, a, stay, t.KeepExecutions, maxReplaced, next, history.NextExecution(r.Execution))
 }
 
-// trimEarlier deletes all executions but the newest keep and those with steps to check. If the rest is too large, those
-// with steps go last. A caller can choose the ID of an execution, so one may be in the way of the present one.
-func trimEarlier(s Store, a Address, all []Earlier, keep int, c *checks, present history.ExecutionID) (stay []Earlier, err error) {
+// trimEarlier deletes all executions but those with steps to check, the newest replaced that a rewind or a restart has
+// replaced, and the newest keep of the others. If the rest is too large, those with steps go last. A caller can choose
+// the ID of an execution, so one may be in the way of the present one.
+func trimEarlier(s Store, a Address, all []Earlier, keep, replaced int, c *checks, present history.ExecutionID) (stay []Earlier, err error) {
 	var gone []Earlier
-	for i, e := range all {
-		if (i >= len(all)-keep || c.needs(e.ID)) && e.record().StoredAs() != present {
+	for _, e := range slices.Backward(all) {
+		room := &keep
+		if e.ReplacedBy != "" {
+			room = &replaced
+		}
+		if *room--; (*room >= 0 || c.needs(e.ID)) && e.record().StoredAs() != present && e.ID != present {
 			stay = append(stay, e)
 		} else {
 			gone = append(gone, e)
 		}
 	}
+	slices.Reverse(stay)
+	slices.Reverse(gone)
 	for len(stay) > 1 && earlierBytes(stay) > maxEarlierBytes {
 		i := max(0, slices.IndexFunc(stay[:len(stay)-1], func(e Earlier) bool { return !c.needs(e.ID) }))
 		gone = append(gone, stay[i])
@@ -90,17 +102,86 @@ func ReplaceInstance(s Store, a Address, old, r *Record) (err error) {
 	if err := deleteAllButHistories(s, a, old); err != nil {
 		return err
 	}
-	r.Earlier, err = trimEarlier(s, a, old.histories(), 0, r.checks, r.Execution)
+	all := old.Earlier
+	if old.Episodes > 0 {
+		all = append(slices.Clip(all), endedExecution(old))
+	}
+	r.Earlier, err = trimEarlier(s, a, all, 0, 0, r.checks, r.Execution)
 	return err
 }
 
-// histories returns all stored executions of an ended run.
-func (r *Record) histories() []Earlier {
-	if r.Episodes == 0 {
-		return r.Earlier
+// RestartInstance is [ReplaceInstance] for a restart. r also gets the old execution, and those that this one has
+// replaced. It needs [history.RerunLevel].
+func RestartInstance(s Store, a Address, old, r *Record) (err error) {
+	if err := deleteAllButHistories(s, a, old); err != nil {
+		return err
 	}
+	all := append(slices.Clip(old.Earlier), replacedExecution(old, history.Restart, r.Execution))
+	r.Earlier, err = trimEarlier(s, a, all, 0, maxReplaced, r.checks, r.Execution)
+	return err
+}
+
+// endedExecution describes an execution that has ended.
+func endedExecution(r *Record) Earlier {
 	shown := history.EarlierExecution{ID: r.Execution, Version: r.Version, Ended: r.Completed, Events: r.Events, Bytes: r.Bytes}
-	return append(slices.Clip(r.Earlier), Earlier{shown, r.HistoryOf, r.Episodes, r.Saved, r.SavedSent, nil})
+	return Earlier{shown, r.HistoryOf, r.Episodes, r.Saved, r.SavedSent, nil}
+}
+
+// replacedExecution is [endedExecution] for a rewind or a restart.
+func replacedExecution(r *Record, by history.Action, next history.ExecutionID) Earlier {
+	e := endedExecution(r)
+	e.ReplacedBy, e.Next, e.Status, e.Release = by, next, r.Status, r.Releases.Last
+	for _, u := range r.Untaken {
+		e.carried = append(e.carried, history.Untaken{Name: u.Name, Update: u.Update})
+	}
+	return e
+}
+
+// copyOf returns the name under which a rewind stores the old history of an execution.
+func copyOf(r *Record) history.ExecutionID { return r.Execution + "/old" }
+
+// copyMarker is the key of the marker that stands for that copy until the record lists it.
+func copyMarker(a Address, r *Record) []byte {
+	return rows.UnfinishedKey(a.Partition, historyPrefix(a, copyOf(r)))
+}
+
+// keepExecution copies the history before a rewind cuts it, and lists the copy. The record must be the old one.
+func (w *rewinding) keepExecution() (err error) {
+	r, size := w.r, w.sizes[len(w.sizes)-1]
+	to := w.Store
+	if size.bytes+r.Episodes*int64(len(historyKey(w.a, copyOf(r), 0))) > rows.UnsplitBytes {
+		w.WriteAhead(copyMarker(w.a, r), rows.EmptyValue)
+		defer w.Delete(copyMarker(w.a, r))
+		to = allAhead{to}
+	}
+	for next := []byte{}; next != nil && err == nil; {
+		next, err = copyHistory(to, w.a, r, next)
+	}
+	if err != nil {
+		return err
+	}
+	e := replacedExecution(r, history.Rewind, history.RewoundExecution(r.Execution))
+	e.historyOf, e.Bytes = copyOf(r), size.bytes // older releases did not count
+	r.Earlier, err = trimEarlier(w, w.a, append(slices.Clip(r.Earlier), e), len(r.Earlier), maxReplaced, r.checks, e.Next)
+	return err
+}
+
+// copyHistory copies a page of a history's rows. from and next are ends of their keys; next is nil after the last page.
+func copyHistory(s Store, a Address, r *Record, from []byte) (next []byte, _ error) {
+	var page [][2][]byte
+	prefix, to, size := historyPrefix(a, r.StoredAs()), historyPrefix(a, copyOf(r)), 0
+	err := s.Scan(slices.Concat(prefix, from), rows.PrefixEnd(prefix), func(key, value []byte) bool {
+		if size >= rows.PieceBytes {
+			next = slices.Clone(key[len(prefix):])
+			return false
+		}
+		page, size = append(page, [2][]byte{slices.Concat(to, key[len(prefix):]), slices.Clone(value)}), size+len(key)+len(value)
+		return true
+	})
+	for _, row := range page {
+		s.Set(row[0], row[1])
+	}
+	return next, err
 }
 
 // closeHistory records the episode in which an execution continues as new.
@@ -143,7 +224,11 @@ func earlierBytes(all []Earlier) (n int64) {
 }
 
 func (e *Earlier) fields(c *pack.Codec) {
-	c.Array(10)
+	n := 10
+	if e.ReplacedBy != "" {
+		n = 14
+	}
+	c.Array(n, 10, 14)
 	pack.Text(c, &e.ID)
 	pack.Text(c, &e.Version)
 	c.Time(&e.Ended)
@@ -157,4 +242,8 @@ func (e *Earlier) fields(c *pack.Codec) {
 		c.Bool(&u.Update)
 		pack.Number(c, &u.More)
 	})
+	pack.Text(c, &e.ReplacedBy)
+	pack.Text(c, &e.Next)
+	pack.Number(c, &e.Status)
+	pack.Text(c, &e.Release)
 }

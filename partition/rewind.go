@@ -38,6 +38,8 @@ type RewindOptions struct {
 	Guard *history.Guard
 	// WithParent is set if its parent wants the instance again. It then forgets a cancellation.
 	WithParent bool
+	// KeepsExecution lists the old execution in [Record].Earlier. It needs [history.RerunLevel].
+	KeepsExecution bool
 
 	forecast bool // nothing will be written
 }
@@ -50,6 +52,11 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 		return fx, err
 	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), o.Reason
+	if o.KeepsExecution {
+		if err := w.keepExecution(); err != nil {
+			return fx, err
+		}
+	}
 	r.Undone, w.asked = o.Undone, o.Asked
 	if f := failureForParent(a, w.Past.End); r.Parent != nil && f != nil && f.OutcomeUnclear() && w.Past.ActedSince(0) {
 		r.WasUnclear = true // its parent may want it for an earlier try, which has failed clearly

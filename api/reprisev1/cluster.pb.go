@@ -1418,14 +1418,19 @@ func (x *GetInstanceDetailResponse) GetKeptForCheck() bool {
 
 // EarlierExecution has continued as new, or was replaced.
 type EarlierExecution struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	Ended         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=ended,proto3" json:"ended,omitempty"`
-	Events        int64                  `protobuf:"varint,4,opt,name=events,proto3" json:"events,omitempty"`
-	Bytes         int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Version     string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Ended       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=ended,proto3" json:"ended,omitempty"`
+	Events      int64                  `protobuf:"varint,4,opt,name=events,proto3" json:"events,omitempty"`
+	Bytes       int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// "rewind" or "restart", if one of them has replaced it. Only then the fields below are set.
+	ReplacedBy      string                          `protobuf:"bytes,6,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
+	NextExecutionId string                          `protobuf:"bytes,7,opt,name=next_execution_id,json=nextExecutionId,proto3" json:"next_execution_id,omitempty"`
+	Status          durabletask.OrchestrationStatus `protobuf:"varint,8,opt,name=status,proto3,enum=reprise.durabletask.v1.OrchestrationStatus" json:"status,omitempty"`
+	Release         string                          `protobuf:"bytes,9,opt,name=release,proto3" json:"release,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *EarlierExecution) Reset() {
@@ -1491,6 +1496,34 @@ func (x *EarlierExecution) GetBytes() int64 {
 		return x.Bytes
 	}
 	return 0
+}
+
+func (x *EarlierExecution) GetReplacedBy() string {
+	if x != nil {
+		return x.ReplacedBy
+	}
+	return ""
+}
+
+func (x *EarlierExecution) GetNextExecutionId() string {
+	if x != nil {
+		return x.NextExecutionId
+	}
+	return ""
+}
+
+func (x *EarlierExecution) GetStatus() durabletask.OrchestrationStatus {
+	if x != nil {
+		return x.Status
+	}
+	return durabletask.OrchestrationStatus(0)
+}
+
+func (x *EarlierExecution) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
 }
 
 // Suspension says since when and why an instance is suspended.
@@ -1739,13 +1772,18 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\bto_check\x18\x0e \x03(\v2\x17.reprise.v1.StepToCheckR\atoCheck\x12\x18\n" +
 	"\arelease\x18\x0f \x01(\tR\arelease\x12%\n" +
 	"\x0eother_releases\x18\x10 \x03(\tR\rotherReleases\x12$\n" +
-	"\x0ekept_for_check\x18\x11 \x01(\bR\fkeptForCheck\"\xaf\x01\n" +
+	"\x0ekept_for_check\x18\x11 \x01(\bR\fkeptForCheck\"\xdb\x02\n" +
 	"\x10EarlierExecution\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x120\n" +
 	"\x05ended\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05ended\x12\x16\n" +
 	"\x06events\x18\x04 \x01(\x03R\x06events\x12\x14\n" +
-	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\"V\n" +
+	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x1f\n" +
+	"\vreplaced_by\x18\x06 \x01(\tR\n" +
+	"replacedBy\x12*\n" +
+	"\x11next_execution_id\x18\a \x01(\tR\x0fnextExecutionId\x12C\n" +
+	"\x06status\x18\b \x01(\x0e2+.reprise.durabletask.v1.OrchestrationStatusR\x06status\x12\x18\n" +
+	"\arelease\x18\t \x01(\tR\arelease\"V\n" +
 	"\n" +
 	"Suspension\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x16\n" +
@@ -1802,8 +1840,9 @@ var file_reprise_v1_cluster_proto_goTypes = []any{
 	(*Cause)(nil),                                    // 23: reprise.v1.Cause
 	(*Untaken)(nil),                                  // 24: reprise.v1.Untaken
 	(*StepToCheck)(nil),                              // 25: reprise.v1.StepToCheck
-	(*durabletask.StreamInstanceHistoryRequest)(nil), // 26: reprise.durabletask.v1.StreamInstanceHistoryRequest
-	(*durabletask.HistoryChunk)(nil),                 // 27: reprise.durabletask.v1.HistoryChunk
+	(durabletask.OrchestrationStatus)(0),             // 26: reprise.durabletask.v1.OrchestrationStatus
+	(*durabletask.StreamInstanceHistoryRequest)(nil), // 27: reprise.durabletask.v1.StreamInstanceHistoryRequest
+	(*durabletask.HistoryChunk)(nil),                 // 28: reprise.durabletask.v1.HistoryChunk
 }
 var file_reprise_v1_cluster_proto_depIdxs = []int32{
 	6,  // 0: reprise.v1.DescribeClusterResponse.nodes:type_name -> reprise.v1.Node
@@ -1826,25 +1865,26 @@ var file_reprise_v1_cluster_proto_depIdxs = []int32{
 	16, // 17: reprise.v1.GetInstanceDetailResponse.earlier:type_name -> reprise.v1.EarlierExecution
 	25, // 18: reprise.v1.GetInstanceDetailResponse.to_check:type_name -> reprise.v1.StepToCheck
 	20, // 19: reprise.v1.EarlierExecution.ended:type_name -> google.protobuf.Timestamp
-	20, // 20: reprise.v1.Suspension.since:type_name -> google.protobuf.Timestamp
-	20, // 21: reprise.v1.CancelRequest.requested:type_name -> google.protobuf.Timestamp
-	0,  // 22: reprise.v1.RepriseService.DescribeCluster:input_type -> reprise.v1.DescribeClusterRequest
-	4,  // 23: reprise.v1.RepriseService.SafeToStop:input_type -> reprise.v1.SafeToStopRequest
-	1,  // 24: reprise.v1.RepriseService.UpgradeCluster:input_type -> reprise.v1.UpgradeClusterRequest
-	11, // 25: reprise.v1.RepriseService.GetRoutes:input_type -> reprise.v1.GetRoutesRequest
-	14, // 26: reprise.v1.RepriseService.GetInstanceDetail:input_type -> reprise.v1.GetInstanceDetailRequest
-	26, // 27: reprise.v1.RepriseService.StreamHistory:input_type -> reprise.durabletask.v1.StreamInstanceHistoryRequest
-	3,  // 28: reprise.v1.RepriseService.DescribeCluster:output_type -> reprise.v1.DescribeClusterResponse
-	5,  // 29: reprise.v1.RepriseService.SafeToStop:output_type -> reprise.v1.SafeToStopResponse
-	2,  // 30: reprise.v1.RepriseService.UpgradeCluster:output_type -> reprise.v1.UpgradeClusterResponse
-	12, // 31: reprise.v1.RepriseService.GetRoutes:output_type -> reprise.v1.GetRoutesResponse
-	15, // 32: reprise.v1.RepriseService.GetInstanceDetail:output_type -> reprise.v1.GetInstanceDetailResponse
-	27, // 33: reprise.v1.RepriseService.StreamHistory:output_type -> reprise.durabletask.v1.HistoryChunk
-	28, // [28:34] is the sub-list for method output_type
-	22, // [22:28] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	26, // 20: reprise.v1.EarlierExecution.status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	20, // 21: reprise.v1.Suspension.since:type_name -> google.protobuf.Timestamp
+	20, // 22: reprise.v1.CancelRequest.requested:type_name -> google.protobuf.Timestamp
+	0,  // 23: reprise.v1.RepriseService.DescribeCluster:input_type -> reprise.v1.DescribeClusterRequest
+	4,  // 24: reprise.v1.RepriseService.SafeToStop:input_type -> reprise.v1.SafeToStopRequest
+	1,  // 25: reprise.v1.RepriseService.UpgradeCluster:input_type -> reprise.v1.UpgradeClusterRequest
+	11, // 26: reprise.v1.RepriseService.GetRoutes:input_type -> reprise.v1.GetRoutesRequest
+	14, // 27: reprise.v1.RepriseService.GetInstanceDetail:input_type -> reprise.v1.GetInstanceDetailRequest
+	27, // 28: reprise.v1.RepriseService.StreamHistory:input_type -> reprise.durabletask.v1.StreamInstanceHistoryRequest
+	3,  // 29: reprise.v1.RepriseService.DescribeCluster:output_type -> reprise.v1.DescribeClusterResponse
+	5,  // 30: reprise.v1.RepriseService.SafeToStop:output_type -> reprise.v1.SafeToStopResponse
+	2,  // 31: reprise.v1.RepriseService.UpgradeCluster:output_type -> reprise.v1.UpgradeClusterResponse
+	12, // 32: reprise.v1.RepriseService.GetRoutes:output_type -> reprise.v1.GetRoutesResponse
+	15, // 33: reprise.v1.RepriseService.GetInstanceDetail:output_type -> reprise.v1.GetInstanceDetailResponse
+	28, // 34: reprise.v1.RepriseService.StreamHistory:output_type -> reprise.durabletask.v1.HistoryChunk
+	29, // [29:35] is the sub-list for method output_type
+	23, // [23:29] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_cluster_proto_init() }

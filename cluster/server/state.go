@@ -71,7 +71,10 @@ func detailToWire(in api.Instance, payloads bool) *reprisev1.GetInstanceDetailRe
 		Parked: in.Parked, Deadline: wire.FromTime(in.Deadline), OnWorker: in.OnWorker, Workers: in.Workers,
 	}
 	for _, e := range in.Earlier {
-		m.Earlier = append(m.Earlier, &reprisev1.EarlierExecution{ExecutionId: string(e.ID), Version: e.Version, Ended: wire.FromTime(e.Ended), Events: e.Events, Bytes: e.Bytes})
+		m.Earlier = append(m.Earlier, &reprisev1.EarlierExecution{
+			ExecutionId: string(e.ID), Version: e.Version, Ended: wire.FromTime(e.Ended), Events: e.Events, Bytes: e.Bytes,
+			ReplacedBy: string(e.ReplacedBy), NextExecutionId: string(e.Next), Status: durabletask.OrchestrationStatus(e.Status), Release: e.Release,
+		})
 	}
 	if !in.CancelRequested.IsZero() {
 		m.CancelRequest = &reprisev1.CancelRequest{Requested: wire.FromTime(in.CancelRequested), Reason: in.CancelReason}

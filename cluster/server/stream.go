@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api"
@@ -37,6 +38,11 @@ func streamHistory(b Backend, m *durabletask.StreamInstanceHistoryRequest, out g
 		page, err := b.History(ctx, req)
 		if err != nil {
 			return fmt.Errorf("read history of %q: %w", ref.ID, err)
+		}
+		if ours && req.FromEpisode == 0 {
+			if err := out.SetHeader(metadata.Pairs(api.HistoryKey, string(page.Execution))); err != nil {
+				return err
+			}
 		}
 		for _, e := range page.Events {
 			if req.Outline {

@@ -98,10 +98,7 @@ func (rd *readers) statusWithin(ctx context.Context, req api.StatusRequest) (in 
 	}
 	err = rd.readPayloads(ctx, func(m *rowMeter) (err error) {
 		in, err = rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *api.Instance) error {
-			if err := req.Run.Check(rec.StartedAs()); err != nil {
-				return err
-			}
-			return addPayloads(m.on(s), addr, rec, true, in)
+			return addRequested(m.on(s), addr, rec, req, in)
 		})
 		return err
 	})

@@ -78,6 +78,7 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 	if err := refuseLargeRewind(&ep.cfg.Memory, in.record); err != nil {
 		return err
 	}
+	o.KeepsExecution = ep.cfg.formatLevel() >= history.RerunLevel
 	s := struct {
 		partition.Store
 		*rewindMemory

@@ -35,11 +35,51 @@ func (l *Leader) Status(ctx context.Context, req api.StatusRequest) (api.Instanc
 // status reads an instance from the applied state.
 func (rd *readers) status(req api.StatusRequest) (api.Instance, error) {
 	return rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *api.Instance) error {
-		if err := req.Run.Check(rec.StartedAs()); err != nil {
+		return addRequested(s, addr, rec, req, in)
+	})
+}
+
+// addRequested is the [addDetails] of a request for the status.
+func addRequested(s partition.Reader, addr partition.Address, rec *partition.Record, req api.StatusRequest, in *api.Instance) error {
+	if err := req.Run.Check(rec.StartedAs()); err != nil {
+		return err
+	}
+	if req.Execution != "" && req.Execution != rec.Execution {
+		return describeEarlier(s, addr, rec, req, in)
+	}
+	return addPayloads(s, addr, rec, req.Payloads, in)
+}
+
+// describeEarlier replaces the description of an instance by that of an earlier execution.
+func describeEarlier(s partition.Reader, addr partition.Address, rec *partition.Record, req api.StatusRequest, in *api.Instance) error {
+	i := slices.IndexFunc(rec.Earlier, func(e partition.Earlier) bool { return e.ID == req.Execution })
+	if i < 0 {
+		return api.ErrNotFound
+	}
+	e, old := rec.Earlier[i], rec.Of(req.Execution)
+	*in = api.Instance{Ref: in.Ref, Execution: e.ID, Version: e.Version, Updated: e.Ended, Completed: e.Ended, HistoryEvents: e.Events, Release: e.Release}
+	h := partition.HistoryReader{Address: addr, Execution: old.StoredAs(), Omit: func(e history.Event) bool {
+		kind := e.Body.Kind()
+		return !req.Payloads || kind != history.KindExecutionStarted && kind != history.KindExecutionCompleted
+	}}
+	for _, episode := range []int64{0, old.Episodes - 1} {
+		events, err := h.Episode(s, episode)
+		if err != nil {
 			return err
 		}
-		return addPayloads(s, addr, rec, req.Payloads, in)
-	})
+		for _, event := range events {
+			switch b := event.Body.(type) {
+			case *history.ExecutionStarted:
+				in.Name, in.Created, in.Input, in.Tags, in.Parent = b.Name, event.Time, b.Input, b.Tags, b.Parent
+			case *history.ExecutionCompleted:
+				in.Status, in.Output, in.Failure = b.Status, b.Result, b.Failure
+			}
+		}
+	}
+	if !req.Payloads {
+		in.Input, in.Output = nil, nil
+	}
+	return nil
 }
 
 // addDetails adds to the description of an instance what its record does not tell.

@@ -24,8 +24,11 @@ func (m *Rooms) bindStarts(h api.Handlers) {
 		a, err := m.Runs.StartInstance(ctx, req)
 		return api.Started{ID: req.Instance.ID, Run: a.Execution, Started: a.Started}, err
 	})
-	api.Bind(h, api.GetInstance, func(ctx context.Context, c api.Call, p api.OneInstance) (api.RunStatus, error) {
-		in, err := m.Runs.Status(ctx, api.StatusRequest{Instance: c.Instance(p.ID), Run: c.Run, Payloads: !c.NoPayloads})
+	api.Bind(h, api.GetInstance, func(ctx context.Context, c api.Call, p api.InstanceParams) (api.RunStatus, error) {
+		in, err := m.Runs.Status(ctx, api.StatusRequest{Instance: c.Instance(p.ID), Run: c.Run, Payloads: !c.NoPayloads, Execution: p.Execution})
+		if err == nil && p.Execution != "" && in.Execution != p.Execution { // a leader of release 0.6 reads only the current one
+			return api.RunStatus{}, fmt.Errorf("%w: execution %q", api.ErrNotFound, p.Execution)
+		}
 		return in.RunStatus(), err
 	})
 	api.Bind(h, api.Wait, func(ctx context.Context, c api.Call, p api.WaitParams) (api.RunStatus, error) {

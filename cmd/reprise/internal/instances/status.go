@@ -23,20 +23,24 @@ import (
 // StatusCommand returns "reprise status".
 func StatusCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
+	var execution string
 	cmd := &cobra.Command{
 		Use:   "status ID",
 		Short: "Show an instance and what it waits for",
 		Args:  cli.OneID,
 	}
 	t.Flags(cmd)
+	executionFlag(cmd, &execution)
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
-		in, err := c.Status(ctx, history.InstanceID(args[0]))
+		in, err := c.StatusOf(ctx, history.InstanceID(args[0]), history.ExecutionID(execution))
 		if err != nil {
-			return err
+			return orNoExecution(err, execution)
 		}
-		streams, err := streamsOf(ctx, c, in.ID)
-		if err != nil {
-			return err
+		var streams []eventjson.Stream
+		if in.AsEarlier() == nil {
+			if streams, err = streamsOf(ctx, c, in.ID); err != nil {
+				return err
+			}
 		}
 		if t.Output == "json" {
 			out := statusJSON(in)
@@ -147,8 +151,18 @@ func printStatus(p *cli.Program, in client.Instance, streams ...eventjson.Stream
 		row("Runs on", "a worker; connected: %s", cmp.Or(strings.Join(in.Workers, ", "), "none that fits"))
 	}
 	row("Execution", "%s", in.Execution)
-	for _, e := range slices.Backward(in.Earlier) {
-		row("Earlier", "%s, %d events, until %s", e.ID, e.Events, cli.ShownTime(e.Ended))
+	before := in.Earlier
+	if e := in.AsEarlier(); e != nil {
+		if before = before[:slices.Index(before, *e)]; e.Next != "" {
+			row("Replaced by", "%s, in a %s", e.Next, e.ReplacedBy)
+		}
+	}
+	for _, e := range slices.Backward(before) {
+		replaced := ""
+		if e.ReplacedBy != "" {
+			replaced = fmt.Sprintf(", %v before a %s", e.Status, e.ReplacedBy)
+		}
+		row("Earlier", "%s, %d events, until %s%s", e.ID, e.Events, cli.ShownTime(e.Ended), replaced)
 	}
 	row("Created", "%s", cli.ShownTime(in.Created))
 	row("Updated", "%s", cli.ShownTime(in.Updated))
