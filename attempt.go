@@ -74,11 +74,15 @@ type attemptKey struct{}
 // Attempt returns the attempt that a context belongs to, or the zero value if ctx is not
 // the context of an activity.
 //
+// A rewind takes a function that calls Attempt for one that gives its service the Key, and redoes it after an undo
+// without a decision of its own. If you do not pass the Key on, call [AttemptWithoutKey].
+//
 // A [Local] activity that calls Attempt costs a commit, which makes its key safe. The first calls in a process wait
 // for that here. If their turn is lost meanwhile, Attempt ends the goroutine with [runtime.Goexit], and the activity
 // runs again. So call it first, or release locks with defer.
 func Attempt(ctx context.Context) AttemptInfo {
 	internalapi.AwaitKey(ctx)
+	attemptmarks.NoteKey(ctx)
 	return attemptOf(ctx)
 }
 

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/attemptmarks"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/private"
@@ -126,7 +127,9 @@ func activityOverPayloads(r *Registry, what string, fn function[context.Context]
 		default:
 			return nil, NonRetryable(err)
 		}
+		attemptmarks.EnterFunction(ctx)
 		out, err := fn.call(ctx, in)
+		attemptmarks.LeaveFunction(ctx)
 		if err != nil {
 			return nil, err
 		}

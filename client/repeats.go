@@ -89,7 +89,7 @@ func (c *Client) identified(ctx context.Context, kind history.Kind, to history.I
 	if activity == nil || c.messageID != nil {
 		return c
 	}
-	key := reprise.Attempt(activity).Key
+	key := reprise.Attempt(attemptmarks.Unnoted(activity)).Key
 	if key == "" {
 		return c
 	}

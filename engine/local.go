@@ -39,6 +39,8 @@ type LocalTask struct {
 	Repeated   bool
 	// NoteTime says how long the attempt has taken. The runner calls it before it returns.
 	NoteTime func(time.Duration)
+	// NoteKeyRead says that the function has asked for its idempotency key. The runner calls it before it returns.
+	NoteKeyRead func()
 	// Uncommitted is set if a crash could give the ID to another call. The runner must not hand the key out then,
 	// but return [ErrCommitFirst].
 	Uncommitted bool
@@ -54,6 +56,7 @@ type LocalTask struct {
 	ListIfRunning bool
 
 	call         localCall
+	keyRead      bool // in the present attempt
 	checked      bool // its input was compared with the history
 	commitsFirst bool // each attempt waits for a commit
 }
@@ -126,6 +129,7 @@ func (lo *Locals) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
 	}
 	lo.x.inputs.checkNewStep(task.First)
 	task.NoteRepeat = func() { task.Repeated = true }
+	task.keyRead, task.NoteKeyRead = false, func() { task.keyRead = true }
 	kept := lo.x.kept.keptLocal(task, run)
 	if !kept && (lo.needsApproval(task) || !lo.tryLocal(*task, run)) {
 		return false

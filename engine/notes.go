@@ -190,6 +190,7 @@ func (x *Execution) annotate(e *history.Event) {
 		if x.notes.local.Repeated {
 			note.Strays = []history.Stray{{}}
 		}
+		note.KeyRead = p.does != nil && x.notes.local.keyRead && x.rules.level >= history.RerunLevel
 		note.Local = x.kept.endLocal(e.ID, run)
 	}
 	if p.undoes == nil {

@@ -23,16 +23,30 @@ type Attempt struct {
 	Retry time.Time
 	// Release names the release of the user's code that ran it; empty if it has no name, or has not reported an end.
 	Release string
+	// KeyRead is set if its function has asked for the idempotency key. Only the attempt that ends its activity tells that,
+	// from [RerunLevel] on.
+	KeyRead bool
 }
 
 func (a *Attempt) fields(c *pack.Codec) {
 	c.Array(pack.Count(3, !a.End.IsZero(), a.Error != "", !a.Retry.IsZero()), 3, 4, 5, 6)
-	pack.Number(c, &a.Number)
+	a.numberField(c)
 	a.hostField(c)
 	pack.Number(c, &a.Took)
 	c.Time(&a.End)
 	pack.Text(c, &a.Error)
 	c.Time(&a.Retry)
+}
+
+// numberField stores KeyRead in the sign of Number, so that it takes no room.
+func (a *Attempt) numberField(c *pack.Codec) {
+	n := a.Number
+	if a.KeyRead {
+		n = -n
+	}
+	if pack.Number(c, &n); c.W == nil {
+		a.Number, a.KeyRead = max(n, -n), n < 0
+	}
 }
 
 // hostField stores Node and Release in one text.
@@ -92,6 +106,16 @@ func AttemptsIn(body Body) []Attempt {
 		return b.Attempts
 	}
 	return nil
+}
+
+// KeyWasRead reports whether the function behind the outcome of an activity, or behind a [LocalTaskRun] of a saga, has asked
+// for its idempotency key. It returns false if that is not known.
+func (e Event) KeyWasRead() bool {
+	if all := AttemptsIn(e.Body); len(all) > 0 && all[len(all)-1].KeyRead {
+		return true
+	}
+	note, err := e.Note()
+	return err == nil && note.KeyRead
 }
 
 // AttemptBytes returns about how many bytes the failed attempts in an event take.

@@ -135,6 +135,7 @@ func every() []Event {
 		{ID: 47, Time: at, Body: &TaskScheduled{Name: "t", Key: StepKey{1, 15: 2}}},
 		{ID: 48, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: StepKey{3}.Child(), Name: "shop.kid", Generated: true}},
 		{ID: 0, Time: at, Body: EditionRecord(2), Extra: Seed{4}.Extra()},
+		{ID: NoID, Time: at, Body: &TaskCompleted{TaskID: 47, Attempts: []Attempt{{Number: 2, Node: "n1", KeyRead: true}}}},
 	}
 }
 

@@ -106,6 +106,8 @@ type Note struct {
 	// Overtaken is set on an [OrchestratorStarted] whose one outcome has come after events that are still in the inbox. In the
 	// episode of a rewind, it counts all stored events instead.
 	Overtaken []EventCount
+	// KeyRead is [Attempt].KeyRead for the [LocalTaskRun] of a saga's step, and for an outcome that a rewind has kept.
+	KeyRead bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -279,7 +281,7 @@ func (n Note) Extra() []byte {
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
 		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly, len(n.Ancestors) > 0,
-		len(n.Overtaken) > 0))
+		len(n.Overtaken) > 0, n.KeyRead))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -333,6 +335,7 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.ReadOnly)
 	pack.Texts(c, &n.Ancestors)
 	list(c, &n.Overtaken)
+	c.Bool(&n.KeyRead)
 }
 
 // bodyField stores a body that may be nil.

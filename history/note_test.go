@@ -60,6 +60,7 @@ func TestGoldenNotesOfEvents(t *testing.T) {
 		"a2bb182e0100dc0029c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c3":                   {FromOutside: true},
 		"a2bb18360100dc002dc0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c309c391a3746f70":   {Once: true, Run: 9, ReadOnly: true, Ancestors: []InstanceID{"top"}},
 		"a2bb18370100dc002ec0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c2909192a16103": {Overtaken: []EventCount{{"a", 3}}},
+		"a2bb18340100dc002fc0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c29090c3":       {KeyRead: true},
 		"a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174":                                                                         {Timer: "t"},
 	} {
 		e := Event{Extra: note.Extra()}

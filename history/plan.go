@@ -175,6 +175,7 @@ const (
 	ReasonUnanswered StepReason = "unanswered"   // the entity may still carry it out
 	ReasonChildGone  StepReason = "child-gone"   // it would start from the beginning
 	ReasonTakenID    StepReason = "taken-id"     // it would get the outcome of another run
+	ReasonKeyUnread  StepReason = "key-unread"   // its service may take a redo for a duplicate
 	ReasonMessage    StepReason = "message"      // it may be an answer to the old result of a step that is redone
 )
 

@@ -82,5 +82,6 @@ var reasonTexts = map[StepReason]string{
 	ReasonUnanswered: "needs your decision: the entity has not answered",
 	ReasonTakenID:    "needs your decision: another run has its ID",
 	ReasonChildGone:  "needs your decision: it was purged, and would start from the beginning",
+	ReasonKeyUnread:  "needs your decision: its service may ignore the new idempotency key",
 	ReasonMessage:    "needs your decision: it may answer the old result",
 }

@@ -126,7 +126,11 @@ func (w *rewinding) keptLocal(c *rewind.LocalCall) (prefix []byte, k kept) {
 		k.Intent, k.Input = history.LocalIntent(name, c.Name), nil
 	}
 	if c.Last.HasResult() || c.Last.Settled {
-		k.Outcome = history.EncodeEvents([]history.Event{{ID: c.Last.ID, Time: c.Last.Time, Body: c.Last.Body}})
+		outcome := history.Event{ID: c.Last.ID, Time: c.Last.Time, Body: c.Last.Body}
+		if c.Last.KeyWasRead() {
+			outcome.Extra = history.Note{KeyRead: true}.Extra()
+		}
+		k.Outcome = history.EncodeEvents([]history.Event{outcome})
 	}
 	return intentPrefix(w.a, k.Intent), k
 }

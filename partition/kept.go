@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -198,10 +199,10 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 // returnOutcome gives a decision the outcome of a kept one. key is its [history.Note].Key.
 func returnOutcome(k *kept, id int32, key string, fx *Effects) error {
 	outcome, err := rows.DecodeEvent(k.Outcome)
-	if err == nil && key != "" {
+	if read := outcome.KeyWasRead(); err == nil && (key != "" || read) { // the outcome loses its attempts
 		var note history.Note
 		note, err = outcome.Note()
-		note.Key = key
+		note.Key, note.KeyRead = cmp.Or(key, note.Key), read
 		outcome.Extra = note.Extra()
 	}
 	if err == nil {

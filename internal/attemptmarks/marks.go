@@ -3,13 +3,16 @@ package attemptmarks
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/reprise-run/reprise/internal/goroutine"
 )
 
 type marks struct {
 	context.Context
-	mu     sync.Mutex // guards the fields below
+	first  *marks       // of the attempt, whose function may be called again with new marks
+	keyUse atomic.Int32 // only in first
+	mu     sync.Mutex   // guards the fields below
 	set    map[any]bool
 	order  []placed
 	counts counts
@@ -23,7 +26,19 @@ type placed struct {
 type marksKey struct{}
 
 // With returns the context for a new attempt.
-func With(ctx context.Context) context.Context { return &marks{Context: ctx} }
+func With(ctx context.Context) context.Context {
+	m := &marks{Context: ctx}
+	m.first = m
+	return m
+}
+
+// Again returns the context for a further call of the function within the attempt of ctx.
+func Again(ctx context.Context) context.Context {
+	if m, ok := ctx.Value(marksKey{}).(*marks); ok {
+		return &marks{Context: ctx, first: m.first}
+	}
+	return With(ctx)
+}
 
 func (m *marks) Value(key any) any {
 	if key == (marksKey{}) {

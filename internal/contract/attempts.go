@@ -92,6 +92,8 @@ type ActivityResult struct {
 	Process string `msgpack:",omitempty" json:"-"`
 	// Early answers the invitation of the attempt.
 	Early EarlyEpisode `msgpack:",omitempty" json:"-"`
+	// KeyRead is [history.Attempt].KeyRead.
+	KeyRead bool `msgpack:",omitempty"`
 }
 
 // Writes are the items that an attempt has written to streams while it runs.

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/attemptmarks"
 	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
@@ -202,7 +203,7 @@ func (t *attempt) end(o activityOutcome) contract.ActivityResult {
 	if result.Written = written; o.failure != nil {
 		result.Progress = progress
 	}
-	result.Spent = t.pulse.spent
+	result.Spent, result.KeyRead = t.pulse.spent, attemptmarks.KeyWasRead(t.ctx)
 	if o.failure != nil && o.failure.Type == history.FailurePending {
 		result.Failure, result.Pending = nil, true
 	}

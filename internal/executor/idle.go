@@ -47,7 +47,7 @@ func (t *attempt) runLocal(fn reprise.ActivityFunc, input history.Payload) (hist
 
 // runWatched calls the function once, and counts it if that was interrupted.
 func (t *attempt) runWatched(fn reprise.ActivityFunc, input history.Payload, limit time.Duration) (history.Payload, *history.Failure) {
-	ctx, cancel := context.WithCancelCause(attemptmarks.With(t.ctx)) // a repeated function does its steps again
+	ctx, cancel := context.WithCancelCause(attemptmarks.Again(t.ctx)) // a repeated function does its steps again
 	t.pulse.watch(limit, time.AfterFunc(limit, func() {
 		if cancel(idleError(limit)); context.Cause(ctx) == idleError(limit) {
 			t.activities.options.Logger.Warn("canceled the context of an activity that showed no sign of life", "activity", t.task.Name,

@@ -42,6 +42,9 @@ func (e *Orchestrators) locals(ctx context.Context, t *turn, kept *keptExecution
 		if ctx.Err() != nil {
 			return nil, nil, ctx.Err() // the episode is discarded
 		}
+		if result.KeyRead {
+			task.NoteKeyRead()
+		}
 		if f := result.Failure; f != nil && f.Type == history.FailureNoKey {
 			why := reason.Read(reason.CodecFails, f.Message) // a failure has no other place for it
 			return nil, nil, why.Mark(contract.Because(contract.ErrCodec, fmt.Sprintf("local activity %q: %s", task.Name, f.Message)))

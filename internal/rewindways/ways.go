@@ -121,6 +121,9 @@ func (w Way) answers(p *history.Plan) (all []Way) {
 		return []Way{keep.with("Otherwise start a new orchestration, whose steps have new keys")}
 	case has(history.ObjectionUndone) && choice.Choice() == "":
 		return []Way{undone(history.RedoUndone, "Run the undone steps again, with new idempotency keys. For example, a refunded payment is charged again"), keep}
+	case len(w.confirmedRedos(p)) > 0:
+		w.Change.Guard = w.Change.Guard.With(w.confirmedRedos(p)...)
+		return []Way{w.with("Check first that the service acts again, although it may not get the new key. One that goes by the order number does nothing"), keep}
 	case above != nil && !w.Change.Guard.Has(history.RunAgain, above.Name):
 		w.Change.Guard = w.Change.Guard.With(history.Decision{Choice: history.RunAgain, Step: above.Name})
 		return []Way{w.with(AloneText)}
@@ -133,6 +136,25 @@ func (w Way) answers(p *history.Plan) (all []Way) {
 	}
 	w.Change.Undone = choice.AllowRepeats()
 	return slices.Insert(all, 0, w)
+}
+
+// confirmedRedos returns the new decisions with which the undone steps that have not read their keys are redone.
+func (w Way) confirmedRedos(p *history.Plan) (more []history.Decision) {
+	for _, s := range p.Steps {
+		if s.Reason != history.ReasonKeyUnread {
+			continue
+		}
+		d := history.Decision{Choice: history.Redo, Step: s.Name}
+		if slices.ContainsFunc(p.Steps, func(o history.PlannedStep) bool { return o.Name == s.Name && o.Before == history.WasCompleted }) {
+			if d.Step = strconv.Itoa(int(s.Number)); s.Instance != w.Run { // the name would redo a step that is in force
+				return nil
+			}
+		}
+		if !w.Change.Guard.Has(d.Choice, d.Step) && !slices.Contains(more, d) {
+			more = append(more, d)
+		}
+	}
+	return more
 }
 
 // keepingFailures returns the way, if any, that repeats none of the steps which must run at most once.

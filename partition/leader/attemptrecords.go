@@ -67,9 +67,9 @@ func (ac *activities) noteLost(a *attempt, why string) {
 }
 
 // addAttempts gives the outcome of an activity its attempts.
-func (ac *activities) addAttempts(a *attempt, outcome history.Body) {
-	all := ac.attemptsWith(a, history.Attempt{})
-	switch b := outcome.(type) {
+func (ac *activities) addAttempts(a *attempt, m *message) {
+	all := ac.attemptsWith(a, history.Attempt{KeyRead: m.keyRead})
+	switch b := m.Event.Body.(type) {
 	case *history.TaskCompleted:
 		b.Attempts = all
 	case *history.TaskFailed:

@@ -32,6 +32,8 @@ type message struct {
 	// early is the episode that the Go worker of a result has run behind it. sentBy is the process that still has the result.
 	early  *earlyEpisode
 	sentBy string
+	// keyRead is [history.Attempt].KeyRead for the attempt whose end it reports.
+	keyRead bool
 }
 
 // newMessage returns a message to an instance. now is the time of its event.

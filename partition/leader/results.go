@@ -84,7 +84,7 @@ func (r *result) handle(l *loop) error {
 	}
 	m := r.message(l.now)
 	l.activities.noteWorker(a, r, m)
-	a.reported = true
+	a.reported, m.keyRead = true, r.KeyRead && l.cfg.formatLevel() >= history.RerunLevel
 	return l.activities.finishAttempt(a, m)
 }
 
@@ -183,7 +183,7 @@ func (ac *activities) finish(a *attempt, m *message) error {
 	if err := ac.noteSuccess(a, m); err != nil {
 		return err
 	}
-	ac.addAttempts(a, m.Event.Body)
+	ac.addAttempts(a, m)
 	failed, ok := m.Event.Body.(*history.TaskFailed)
 	neverBegan := ok && !failed.Failure.MayHaveActed && ac.notes.neverBegan(a)
 	ac.setState(a, attemptFinished)

@@ -24,6 +24,8 @@ type Way struct {
 
 	point history.PlanPoint
 	from  *Decision // nil: no step is the point
+	// unconfirmed are the undone steps whose redo needs a decision; see unreadkeys.go.
+	unconfirmed []*Decision
 }
 
 // WayBack returns the way of a rewind, also if it is refused.
@@ -55,6 +57,10 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	err := RefuseUndone(w.Undone, choice)
 	if err == nil && w.Cut < p.forkedIn {
 		err = Refuse(history.ObjectionKeepOnly, "a saga has undone a step from before the fork, which cannot run again; %s", keepOrRestart)
+	}
+	if err == nil {
+		w.unconfirmed = p.unconfirmedRedos(w.Undone, o)
+		err = p.refuseUnconfirmed(w.unconfirmed, w.Undone)
 	}
 	return w, cmp.Or(fromErr, err)
 }

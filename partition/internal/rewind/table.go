@@ -38,6 +38,8 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 		}
 		line := *m.Step
 		switch reason := w.objectionTo(s, forgotten[d.ID], t.Objections); {
+		case slices.Contains(w.unconfirmed, s[0]):
+			line.Fate, line.Reason, line.Choices = history.FateDecide, history.ReasonKeyUnread, []history.Choice{history.Redo}
 		case reason != "":
 			line.Fate, line.Reason = history.FateDecide, reason
 		case m.Again && w.reruns(s) && !m.KeepsFailure(w.Guard) && !m.IsForgottenUndo():

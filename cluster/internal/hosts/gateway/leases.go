@@ -155,7 +155,7 @@ func (g *Gateway) takeResult(l *link, note workerwire.Ended) error {
 	}
 	result := le.end(note.RunsOn)
 	result.Result, result.Failure, result.Progress, result.Pending, result.Lost = said.Result, said.Failure, said.Progress, said.Pending, said.Lost
-	result.Spent, result.Written, result.Idle = said.Spent, said.Written, said.Idle && said.Lost
+	result.Spent, result.Written, result.Idle, result.KeyRead = said.Spent, said.Written, said.Idle && said.Lost, said.KeyRead
 	result.Ran = max(min(said.Ran, result.Ran), 0)
 	if le.invited {
 		result.Early = said.Early

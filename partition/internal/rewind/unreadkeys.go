@@ -1,0 +1,68 @@
+package rewind
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/shell"
+)
+
+// A redo relies on the new idempotency key. A service that never gets Reprise's key may go by the order number, answer
+// "paid already" for a charge that was refunded, and so let the run ship an unpaid order.
+
+// mayIgnoreRedo reports whether it is not known that the last try of a step has read its key. The steps of a child do not
+// tell their parent. An entity needs no key, because it carries out each call once.
+func (d *Decision) mayIgnoreRedo() bool {
+	switch KindOf(d.Body) {
+	case history.StepLocal:
+		return !d.KeyWasRead()
+	case history.StepActivity:
+		return d.Outcome == nil || !d.Outcome.KeyWasRead()
+	case history.StepChild:
+		return true
+	}
+	return false
+}
+
+// unconfirmedRedos returns the undone steps that need [history.Redo], and lack it. Each is the try that has the step's number.
+func (p *Past) unconfirmedRedos(undone []*Undo, o Options) (steps []*Decision) {
+	if o.Choice.Choice() != history.RedoUndone {
+		return nil
+	}
+	for _, u := range undone {
+		if len(u.Tries) == 0 {
+			continue
+		}
+		last := p.Decisions[u.Tries[len(u.Tries)-1]]
+		if last == nil || !last.mayIgnoreRedo() {
+			continue
+		}
+		isTry := func(id int32) bool { return p.Decisions[id] != nil && p.Decisions[id].firstTry() == last.firstTry() }
+		if d := p.Decisions[u.Tries[slices.IndexFunc(u.Tries, isTry)]]; !o.Guard.Chooses(history.Redo, d.ID, d.Name()) {
+			steps = append(steps, d)
+		}
+	}
+	return steps
+}
+
+// refuseUnconfirmed objects to the redo of the result of [Past.unconfirmedRedos].
+func (p *Past) refuseUnconfirmed(steps []*Decision, undone []*Undo) error {
+	if len(steps) == 0 {
+		return nil
+	}
+	d := steps[0]
+	why := "its function has not read its idempotency key, as far as the history tells"
+	if KindOf(d.Body) == history.StepChild {
+		why = "its steps may not use their idempotency keys"
+	}
+	step, undos := d.Name(), p.undosByStep()
+	for _, other := range p.Decisions {
+		if other.HasResult() && other.Name() == d.Name() && !slices.Contains(undone, undos[other.ID]) {
+			step = strconv.Itoa(int(d.ID)) // the name would redo that step, too
+			break
+		}
+	}
+	return Refuse(history.ObjectionDecision, "a saga has undone %q, and %s; a service that goes by the order number would take the redo for a duplicate, and do nothing; "+
+		"check that it acts again, and add --redo %s; otherwise restore the effect by hand and use --undone keep", d.Name(), why, shell.Join([]string{step}))
+}
