@@ -48,7 +48,14 @@ var operatorCalls = map[string]operatorCall{
 		return fmt.Sprint(len(d.Waiters)), err
 	},
 	"rewind": func(ctx context.Context, c *client.Client, _ string, args []string) (string, error) {
-		return "", c.RewindWith(ctx, history.InstanceID(args[0]), client.RewindOptions{Undone: history.Undone(args[1])})
+		id, opts := history.InstanceID(args[0]), client.RewindOptions{Undone: history.Undone(args[1])}
+		err := c.RewindWith(ctx, id, opts)
+		if _, advice, asks := strings.Cut(fmt.Sprint(err), "add --redo "); asks { // an old history does not tell who has read a key
+			step, _, _ := strings.Cut(advice, ";")
+			opts.Guard = &history.Guard{Decisions: []history.Decision{{Choice: "redo", Step: step}}}
+			err = c.RewindWith(ctx, id, opts)
+		}
+		return "", err
 	},
 }
 

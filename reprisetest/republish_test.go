@@ -42,7 +42,10 @@ func openNewsroom(t *testing.T, start starter, code func(*newsroom, *reprise.Orc
 		return in, n.failBefore(in / 10)
 	})
 	for _, a := range []reprise.Activity[int, int]{reservePage, releasePage} {
-		reprise.Bind(r, a, func(context.Context, int) (int, error) { return 0, nil })
+		reprise.Bind(r, a, func(ctx context.Context, _ int) (int, error) {
+			_ = reprise.Attempt(ctx).Key // so a redo needs no decision
+			return 0, nil
+		})
 	}
 	reprise.Bind(r, editor, func(o *reprise.Orchestration, in int) (int, error) { return 0, code(n, o, in) })
 	n.site = start(t, r)

@@ -96,7 +96,10 @@ func TestRewindPaysOnceIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			underEachRules(t, func(t *testing.T, start starter, rules rules) {
 				r := rules.registry()
-				reprise.Bind(r, reserve, func(context.Context, string) (reprise.None, error) { return reprise.None{}, nil })
+				reprise.Bind(r, reserve, func(ctx context.Context, _ string) (reprise.None, error) {
+					_ = reprise.Attempt(ctx).Key // so a redo needs no decision
+					return reprise.None{}, nil
+				})
 				reprise.Bind(r, parcel, func(o *reprise.Orchestration, in string) (string, error) {
 					if err := o.Sleep(time.Hour); err != nil {
 						return "", err

@@ -57,7 +57,8 @@ func openInn(t *testing.T, start starter, trip func(*reprise.Orchestration, int)
 	w, r := &inn{t: t, id: "stay"}, reprise.NewRegistry(reprise.WithCodec(nonceCodec{}))
 	w.down.Store(new(reprise.NonRetryable(errors.New("the bank is down"))))
 	reprise.Bind(r, stayTrip, trip)
-	reprise.Bind(r, stayBook, func(_ context.Context, day int) (int, error) {
+	reprise.Bind(r, stayBook, func(ctx context.Context, day int) (int, error) {
+		_ = reprise.Attempt(ctx).Key // so a redo needs no decision
 		if day == int(w.soldOut.Load()) {
 			return 0, reprise.NonRetryable(errors.New("sold out"))
 		}

@@ -59,7 +59,10 @@ func newKioskIn(r *reprise.Registry, t *testing.T, start starter, code kioskCode
 	reprise.Bind(r, kioskDo, func(ctx context.Context, in string) (string, error) { return w.act(reprise.Attempt(ctx).Key, in) })
 	reprise.Bind(r, kioskUndo, func(ctx context.Context, in string) (string, error) { return w.act(reprise.Attempt(ctx).Key, "-"+in) })
 	var receipts atomic.Int32
-	reprise.Bind(r, kioskNumber, func(context.Context, string) (string, error) { return fmt.Sprint("receipt-", receipts.Add(1)), nil })
+	reprise.Bind(r, kioskNumber, func(ctx context.Context, _ string) (string, error) {
+		_ = reprise.Attempt(ctx).Key // so a redo needs no decision
+		return fmt.Sprint("receipt-", receipts.Add(1)), nil
+	})
 	reprise.Bind(r, kioskChild, func(o *reprise.Orchestration, in string) (string, error) { return kioskDo.Call(o, in) })
 	reprise.Bind(r, kioskBack, func(o *reprise.Orchestration, in string) (string, error) { return kioskUndo.Call(o, in) })
 	reprise.Bind(r, kioskAdd, func(_ *reprise.EntityContext, n *int, in string) (string, error) {
@@ -116,7 +119,11 @@ func (w *kiosk) fails(root reprise.Orchestrator[reprise.None, reprise.None], eff
 }
 
 func (w *kiosk) rewind(choice history.Undone) error {
-	return w.Client().RewindWith(w.t.Context(), "order", client.RewindOptions{Undone: choice})
+	err := w.Client().RewindWith(w.t.Context(), "order", client.RewindOptions{Undone: choice})
+	if err != nil && strings.Contains(err.Error(), "add --redo "+kioskChild.Name()) { // its step has read its key
+		return w.Client().RewindWith(w.t.Context(), "order", client.RewindOptions{Undone: choice, Guard: redoing(kioskChild.Name()).Guard})
+	}
+	return err
 }
 
 func (w *kiosk) decide(choice history.Choice, steps ...string) error {

@@ -143,23 +143,25 @@ func (o *order) expect(t *testing.T, run client.Instance, want []history.Status)
 // rewind does what the manual tells an operator. It makes only the choices that the plan asks for.
 func (o *order) rewind(ctx context.Context, t *testing.T) {
 	var choice history.Undone
-	plan := o.plan(ctx, t, choice)
+	plan := o.plan(ctx, t, choice, nil)
 	if slices.Contains(plan.Objections, history.ObjectionUndone) {
 		choice = history.RedoUndone
-		plan = o.plan(ctx, t, choice)
+		plan = o.plan(ctx, t, choice, nil)
 	}
 	if slices.Contains(plan.Objections, history.ObjectionKeepOnly) {
 		choice = history.KeepUndone
-		plan = o.plan(ctx, t, choice)
+		plan = o.plan(ctx, t, choice, nil)
 	}
+	redos := redosIn(plan)
+	plan = o.plan(ctx, t, choice, redos)
 	if slices.Contains(plan.Objections, history.ObjectionAtMostOnce) {
 		o.ledger.act("recall", "by hand")
 		choice = choice.AllowRepeats()
-		plan = o.plan(ctx, t, choice)
+		plan = o.plan(ctx, t, choice, redos)
 	}
 	if slices.Contains(plan.Objections, history.ObjectionCanceled) { // the customer wants the order after all
 		choice = choice.AllowRepeats()
-		plan = o.plan(ctx, t, choice)
+		plan = o.plan(ctx, t, choice, redos)
 	}
 	for _, step := range plan.Steps {
 		t.Logf("rewind %q: %s was %s: %s, %s", choice, step.Name, step.Before, step.Fate, step.Reason)
@@ -168,11 +170,21 @@ func (o *order) rewind(ctx context.Context, t *testing.T) {
 		}
 	}
 	o.ledger.rewind()
-	must(t, o.api.RewindWith(ctx, o.id, client.RewindOptions{Undone: choice}))
+	must(t, o.api.RewindWith(ctx, o.id, client.RewindOptions{Undone: choice, Guard: redos}))
 }
 
-func (o *order) plan(ctx context.Context, t *testing.T, choice history.Undone) *history.Plan {
-	preview, err := o.api.Preview(ctx, o.id, client.Change{Action: history.Rewind, Undone: choice})
+// redosIn confirms each redo for which a plan asks. The shop passes the keys on, but an SDK does not tell that.
+func redosIn(plan *history.Plan) (g *history.Guard) {
+	for _, step := range plan.Steps {
+		if step.Reason == history.ReasonKeyUnread {
+			g = g.With(history.Decision{Choice: history.Redo, Step: step.Name})
+		}
+	}
+	return g
+}
+
+func (o *order) plan(ctx context.Context, t *testing.T, choice history.Undone, g *history.Guard) *history.Plan {
+	preview, err := o.api.Preview(ctx, o.id, client.Change{Action: history.Rewind, Undone: choice, Guard: g})
 	if err != nil || preview.Plan == nil || !preview.Plan.Guarded {
 		t.Fatalf("the preview is %+v (error %v), want a guarded plan", preview, err)
 	}

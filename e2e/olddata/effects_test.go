@@ -86,7 +86,12 @@ func (c *oldCluster) finishEffects(batch string) {
 	if err := c.Rewind(ctx, id(batch, "undone"), ""); !errors.Is(err, client.ErrRefused) {
 		c.t.Errorf("a rewind that relies on an undone step: %v; want %v", err, client.ErrRefused)
 	}
-	check(c.t, c.RewindWith(ctx, id(batch, "undone"), client.RewindOptions{Undone: history.RedoUndone}))
+	redo := client.RewindOptions{Undone: history.RedoUndone}
+	if err := c.RewindWith(ctx, id(batch, "undone"), redo); !errors.Is(err, client.ErrRefused) {
+		c.t.Errorf("the redo of a step that may not have read its key: %v; want %v", err, client.ErrRefused)
+	}
+	redo.Guard = redo.Guard.With(history.Decision{Choice: history.Redo, Step: bookStep.Name()})
+	check(c.t, c.RewindWith(ctx, id(batch, "undone"), redo))
 
 	basket := id(batch, "basket")
 	check(c.t, SendNote(ctx, c.Client, basket, "note:new"))

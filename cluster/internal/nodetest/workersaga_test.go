@@ -72,7 +72,14 @@ func TestSDKSagaNeverShipsUnpaid(t *testing.T) {
 					if err := n.Rewind(t.Context(), api.RewindRequest{Instance: ref}); !errors.Is(err, api.ErrNotRewindable) {
 						t.Fatalf("a rewind without a choice: %v", err)
 					}
-					if err := n.Rewind(t.Context(), api.RewindRequest{Instance: ref, Undone: choice}); err != nil {
+					req := api.RewindRequest{Instance: ref, Undone: choice}
+					if choice == history.RedoUndone { // an SDK does not tell whether the function has read its key
+						if err := n.Rewind(t.Context(), req); !errors.Is(err, api.ErrNotRewindable) {
+							t.Fatalf("a redo without a decision: %v", err)
+						}
+						req.Guard = req.Guard.With(history.Decision{Choice: history.Redo, Step: "charge"})
+					}
+					if err := n.Rewind(t.Context(), req); err != nil {
 						t.Fatal(err)
 					}
 					w.endsAs(ref, history.Completed, "1")

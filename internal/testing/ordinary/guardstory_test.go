@@ -59,7 +59,10 @@ func newOutage(r *registry, form string) *outage {
 			opts = append(opts, reprise.Local())
 		}
 		// A step takes a simulated second, so that timers can fire while it is open.
-		a := activity(r, name, func(_ context.Context, in string) (none, error) {
+		a := activity(r, name, func(ctx context.Context, in string) (none, error) {
+			if form != asLocal { // which would then wait for a commit
+				_ = reprise.Attempt(ctx).Key
+			}
 			time.Sleep(time.Duration(1+5*strings.Count(in, "!!")) * time.Second) // with !!, it fails after the others
 			return act(in)
 		}, opts...)
@@ -168,11 +171,24 @@ func (s rewindStory) play(t *testing.T, r *registry, form string) {
 		if i == 0 && s.plan != "" && form == asActivity {
 			expect(t, "the plan", tableOf(get(c.Preview(t.Context(), "a", change))(t).Plan), s.plan)
 		}
-		must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Undone: change.Undone, Guard: change.Guard}))
+		must(t, c.RewindWith(t.Context(), "a", withRedos(t, c, client.RewindOptions{Undone: change.Undone, Guard: change.Guard})))
 		time.Sleep(2 * time.Minute) // of simulated time, until the run ends or parks
 		expect(t, fmt.Sprintf("after %q: %s", step.with, describe(c, "a")), stateOf(t, c), step.state)
 		expect(t, fmt.Sprintf("effects after %q", step.with), strings.Join(sorted(w.effects.all()), " "), step.effects)
 	}
+}
+
+// withRedos confirms the redo of the undone steps of the run "a" that are not known to have read their keys.
+func withRedos(t *testing.T, c *client.Client, o client.RewindOptions) client.RewindOptions {
+	if o.Undone.Choice() != history.RedoUndone {
+		return o
+	}
+	for _, s := range get(c.Preview(t.Context(), "a", client.Change{Action: history.Rewind, Undone: o.Undone, Guard: o.Guard}))(t).Plan.Steps {
+		if s.Reason == history.ReasonKeyUnread {
+			o.Guard = o.Guard.With(history.Decision{Choice: history.Redo, Step: fmt.Sprint(s.Number)})
+		}
+	}
+	return o
 }
 
 func tableOf(p *history.Plan) string {

@@ -112,7 +112,7 @@ func TestOneRewindAfterTheRepairCompletesTheRun(t *testing.T) {
 						t.Fatalf("got %v, want a refusal with %q", err, c.refusal)
 					}
 				}
-				must(t, cl.RewindWith(t.Context(), "a", client.RewindOptions{Undone: c.choice}))
+				must(t, cl.RewindWith(t.Context(), "a", withRedos(t, cl, client.RewindOptions{Undone: c.choice})))
 				time.Sleep(time.Minute)
 				expect(t, "the run", describe(cl, "a"), "Completed, 0 untaken")
 				expect(t, "calls", b.calls.all(), c.calls)
@@ -151,7 +151,7 @@ func TestARewindForAnUndoDoesNotWidenTheNextOne(t *testing.T) {
 		must(t, c.Rewind(t.Context(), "a", ""))
 		time.Sleep(time.Minute)
 		b.repaired.Store(true)
-		must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Undone: history.RedoUndone}))
+		must(t, c.RewindWith(t.Context(), "a", withRedos(t, c, client.RewindOptions{Undone: history.RedoUndone})))
 		time.Sleep(time.Minute)
 		expect(t, "the run", describe(c, "a"), "Completed, 0 untaken")
 		expect(t, "calls", b.calls.all(), "[+room room +room]")
