@@ -191,7 +191,11 @@ func (is *instances) removeReplaced(in *loadedInstance) error {
 	if err := is.inherit(in); err != nil {
 		return err
 	}
-	if err := partition.ReplaceInstance(&is.state, in.addr, in.replaced, in.record); err != nil {
+	replace := partition.ReplaceInstance
+	if len(in.record.Restarts) > 0 && is.cfg.formatLevel() >= history.RerunLevel {
+		replace = partition.RestartInstance
+	}
+	if err := replace(&is.state, in.addr, in.replaced, in.record); err != nil {
 		return err
 	}
 	in.record.InheritUntaken(in.replaced)
