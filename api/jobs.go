@@ -67,10 +67,18 @@ type JobPreview struct {
 	Filter  history.Filter `json:"filter"`
 	Matched int64          `json:"matched"`
 	// Skipped counts those of them that the job would leave alone: let-fail those that are not parked for a panic, and
-	// a purge those with steps to check.
+	// a purge those with steps to check, and a rewind those without its step, as far as their plans were read.
 	Skipped int64 `json:"skipped,omitempty"`
 	// Rewinds is set for a rewind.
 	Rewinds *RewindSummary `json:"rewinds,omitempty"`
+}
+
+// Changes returns how many orchestrations the job would change, as far as that is known.
+func (p JobPreview) Changes() int64 {
+	if n := p.Rewinds; n != nil {
+		return max(p.Matched-n.Checked, 0) + n.Accepted + n.WithParent
+	}
+	return max(p.Matched-p.Skipped, 0)
 }
 
 // StartedJob is the answer of [StartJob].
@@ -105,7 +113,7 @@ type Job struct {
 	history.Change
 	// Caller is who started it, as in the audit log. Empty: that is not known.
 	Caller string `json:"caller,omitempty"`
-	// Status is Completed when everything is done, although some orchestrations may have Failed.
+	// Status is Completed if the job has come to its end, and no orchestration has Failed. If one has, it is Failed.
 	Status  history.Status `json:"status"`
 	Created time.Time      `json:"created"`
 	// Completed is zero if it has not ended.
@@ -116,7 +124,7 @@ type Job struct {
 	// Below counts the sub-orchestrations that were purged with their parents.
 	Below int64 `json:"below,omitempty"`
 	// Skipped ones were gone when their turn came, had another status, or were left to their parents. A purge also
-	// skips those with steps to check.
+	// skips those with steps to check, and a rewind those without its step.
 	Skipped int64 `json:"skipped"`
 	Failed  int64 `json:"failed"`
 	// Failures describes the first of those that Failed.
@@ -125,4 +133,9 @@ type Job struct {
 	Plans map[history.InstanceID]*history.Plan `json:"plans,omitempty"`
 	// Error is why the job ended early.
 	Error string `json:"error,omitempty"`
+}
+
+// EndedEarly reports whether the job has ended before it came to all orchestrations. It has then not counted its last page.
+func (j Job) EndedEarly() bool {
+	return j.Status.Ended() && j.Status != history.Completed && (j.Status != history.Failed || j.Error != "")
 }

@@ -7,6 +7,10 @@ type RewindSummary struct {
 	Checked int64 `json:"checked"`
 	// WithParent counts those that are left to a parent that fits the filter, too. Below, only that parent counts.
 	WithParent int64 `json:"withParent,omitempty"`
+	// Missing counts those that are skipped, because they have no such step.
+	Missing int64 `json:"missing,omitempty"`
+	// Accepted counts those that would be changed, at once or when another run of their schedule has ended.
+	Accepted int64 `json:"accepted"`
 	// Undone counts the orchestrations with undone steps, and Refused those of them whose rewind would be refused.
 	Undone  int64 `json:"undone"`
 	Refused int64 `json:"refused"`
@@ -15,14 +19,18 @@ type RewindSummary struct {
 	// Objected counts all whose plan has objections, and Objections those with each code.
 	Objected   int64                       `json:"objected,omitempty"`
 	Objections map[history.Objection]int64 `json:"objections,omitempty"`
+	// Examples has for each code the ID of one orchestration, and why that would be refused.
+	Examples map[history.Objection]string `json:"examples,omitempty"`
+	// Stops counts the accepted ones that have not ended, and would be stopped first.
+	Stops int64 `json:"stops,omitempty"`
 	// MayPark counts the others that have a step which may need a decision.
 	MayPark int64 `json:"mayPark,omitempty"`
 	// Uncancels counts those without objections that would forget a cancellation.
 	Uncancels int64 `json:"uncancels,omitempty"`
 	// Parked is set if any of the runs is parked.
 	Parked bool `json:"parked,omitempty"`
-	// Steps has up to [history.MaxPlannedSteps] groups: those that need a decision, that run, and that are kept, each
-	// with the largest first. MoreSteps counts the steps that are in none.
+	// Steps has up to [history.MaxPlannedSteps] groups: those that need a decision, that run, that are dropped and that
+	// are kept, each with the largest first. MoreSteps counts the steps that are in none.
 	Steps     []StepGroup `json:"steps,omitempty"`
 	MoreSteps int64       `json:"moreSteps,omitempty"`
 	// Unused are the decisions that apply to no step of any plan.

@@ -23,7 +23,7 @@ var (
 	})
 	Rewind = declare[RewindParams, None](Operation{
 		Name: "Rewind", Need: Operator, Effect: Changes,
-		Summary: "Lets an orchestration that has failed run on from before its failure.",
+		Summary: "Lets an orchestration run on from before its failure, or from any step that you name.",
 	})
 	Restart = declare[RestartParams, OneInstance](Operation{
 		Name: "Restart", Need: Operator, Effect: Deletes, Adds: true,

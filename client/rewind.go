@@ -24,7 +24,8 @@ type RewindOptions struct {
 	Reason string
 	// Undone says what happens to steps that a saga has undone, also in sub-orchestrations. [Client.Preview] lists them.
 	Undone history.Undone
-	// Guard has your decisions, and the step to which the run goes back. Nil means that there are none.
+	// Guard has your decisions, and the step to which the run goes back. Nil means that there are none. With a step,
+	// the run may have any status, and the step runs again even if it has succeeded.
 	Guard *history.Guard
 }
 

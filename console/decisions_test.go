@@ -105,7 +105,7 @@ func TestRewindFromAStep(t *testing.T) {
 		if strings.Contains(s.ask("instance?"+s.clickOn(payout, "pay"), nil).Body.String(), "Rewind from here") {
 			t.Error("a step that has succeeded offers a rewind")
 		}
-		s.dialog("id=a&action=rewind&from=99", "cannot go back to the chosen step")
+		s.dialog("id=a&action=rewind&from=99", "to go back to")
 		s.dialog(s.clickOn(payout, "price", "Rewind from here"), "runs again with the same idempotency key")
 		s.dialog(s.clickOn(payout, "Rewind…", "Rewind from here"), "waits its whole time again")
 		s.confirm(s.dialog(s.clickOn(payout, "timer", "Rewind from here"), "waits its whole time again"), "before the rewind")

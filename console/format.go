@@ -29,7 +29,7 @@ var formats = template.FuncMap{
 	"sentence":  sentence,
 	"verb":      verb,
 	"bulkVerb":  bulkVerb,
-	"objection": rewindways.ObjectionSentences,
+	"objection": rewindways.ObjectionText,
 	"capital":   capital,
 	"short":     func(text string) string { return history.Shorten(text, 2048) },
 	"lower":     func(v any) string { return strings.ToLower(fmt.Sprint(v)) },

@@ -144,14 +144,14 @@ func childrenOf(in client.Instance) client.Filter {
 func (l instances) Actions() (all []history.Action) {
 	for _, a := range actions.Table {
 		action := history.Action(a.Name)
-		fits := len(l.Filter.Status) == 0 || slices.ContainsFunc(l.Filter.Status, history.Change{Action: action}.Fits)
+		fits := len(l.Filter.Status) == 0 || action == history.Rewind || slices.ContainsFunc(l.Filter.Status, history.Change{Action: action}.Fits)
 		if a.OnlyParked {
 			fits = l.Filter.WaitsFor == history.WaitsForCode.String()
 		}
 		if a.Activities { // an outcome is given with the command
 			fits = !a.Outcome && strings.HasPrefix(l.Filter.WaitsFor, history.WaitsForActivity.String())
 		}
-		if fits || (history.Change{Action: action}).OnlyDecides(l.Filter) && slices.Contains(l.Filter.Status, history.Running) {
+		if fits {
 			all = append(all, action)
 		}
 	}

@@ -37,14 +37,20 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, err := v.readGuard(); err != nil {
+		return nil, inputError{err}
+	}
 	if len(filterQuery(filter)) == 0 {
 		return nil, badInput("choose an instance, or set at least one filter")
 	}
 	p, change := planChange(v, "all that match", v.Select("instances", filter))
+	fitting, err := change.Fitting(filter)
+	if err != nil && change.Action == history.Rewind && !change.HasPoint() && change.Validate() == nil { // none of them has a failure
+		p.askForPoint(v)
+	}
 	if p.Asks {
 		return p, nil
 	}
-	fitting, err := change.Fitting(filter)
 	if err != nil {
 		return nil, inputError{err}
 	}
@@ -64,7 +70,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		return nil, err
 	}
 	n := job.Matched
-	p.Subject, p.Seen = count(max(n-job.Skipped, 0), "instance"), fmt.Sprint(n, " ", job.Skipped)
+	p.Subject, p.Seen = count(job.Changes(), "instance"), fmt.Sprint(n, " ", job.Skipped)
 	p.Consequences = slices.Insert(job.Consequences, 0, fmt.Sprintf("Changes %s with %s.", p.Subject, selects))
 	if job.Rewinds != nil {
 		p.showRewinds(v, job, change)

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -41,13 +42,13 @@ func newPlanTable(dialog *visit, plan *history.Plan) *planTable {
 func tableOf(dialog *visit, plan *history.Plan) *planTable {
 	t := newPlanTable(dialog, plan)
 	t.Recorded = plan.Recorded
-	t.More, t.Urgent = int64(plan.MoreSteps), plan.Stage == history.PlanParked && len(dialog.decided(nil)) == 0
+	t.More, t.Urgent = int64(plan.MoreSteps), plan.Stage == history.PlanParked && len(dialog.decided(nil)) == 0 || slices.Contains(plan.Objections, history.ObjectionDecision)
 	for _, s := range plan.Steps {
 		r := planRow{PlannedStep: s, parked: plan.Stage == history.PlanParked}
 		if s.Instance != dialog.id() {
 			r.In = &link{string(s.Instance), dialog.Of(s.Instance)}
 		} else if there := plan.From != nil && *plan.From == s.Number && s.Fate != history.FateKeep; s.MayBeFrom && !there {
-			r.From = dialog.With("from", s.Number)
+			r.From = dialog.withPoint(fmt.Sprint(s.Number), "")
 		}
 		t.add(r)
 	}
@@ -64,7 +65,7 @@ func (t *planTable) add(r planRow) {
 		all := w.Change.Guard.Decisions
 		if d := all[len(all)-1]; !t.offered[d] {
 			t.offered[d] = true
-			r.Decisions = append(r.Decisions, option{link{choiceButtons[d.Choice], t.dialog.withDecisions(all)}, w.Text() + "."})
+			r.Decisions = append(r.Decisions, option{link{choiceButtons[d.Choice], t.dialog.withGuard(w.Change.Guard)}, w.Text() + "."})
 		}
 	}
 	t.Rows = append(t.Rows, r)

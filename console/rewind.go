@@ -16,6 +16,41 @@ type rewindView struct {
 	Table   *planTable // nil: the preview has no plan
 	Decided []decided
 	Options []option
+	Reasons []string // for the refusal of a job
+}
+
+// askPoint is the parameter with which a dialog first asks for the step.
+const askPoint = "ask-from"
+
+// readRewind gives a change the choices in the URL, or lets the dialog ask for its point.
+func (p *plan) readRewind(v *visit, change *history.Change) {
+	change.Undone, change.Guard = history.Undone(v.Get("undone")), v.rewindGuard()
+	risky := []history.Choice{history.RunAgain, history.Ignore, history.Redo, history.Deliver}
+	p.Danger = p.Danger || change.Undone.AllowsRepeats() || change.HasPoint() ||
+		slices.ContainsFunc(change.Guard.Decisions, func(d history.Decision) bool { return slices.Contains(risky, d.Choice) })
+	if v.query.Has(askPoint) && !change.HasPoint() {
+		p.askForPoint(v)
+	}
+}
+
+func (p *plan) askForPoint(v *visit) {
+	p.Asks, p.Fields = true, []field{{"from", "Name of the step that runs again", "card.charge"}}
+	if release := v.Get("release"); release != "" {
+		p.Choices = []link{{fmt.Sprintf("From the first step that release %s has run", release), v.withPoint(release, history.PickRelease)}}
+	}
+}
+
+// offerPoints offers what overcomes the objections to the point of a change.
+func (p *plan) offerPoints(v *visit, change history.Change, objections []history.Objection) {
+	g := change.Guard
+	if slices.Contains(objections, history.ObjectionFrom) && change.HasPoint() && g.Pick == "" {
+		for _, pick := range []history.Pick{history.PickFirst, history.PickLast} {
+			p.offer(fmt.Sprintf("From the %s call", pick), v.withPoint(g.From, pick), fmt.Sprintf("Go back to the %s step that is called “%s”.", pick, g.From))
+		}
+	}
+	if slices.Contains(objections, history.ObjectionParent) && change.HasPoint() && !g.WithParents {
+		p.offer("Rewind with the runs above", v.With(rewindways.WithParents, "true"), "They go back to this sub-orchestration, and wait for its new result.")
+	}
 }
 
 // showRewind completes the dialog for one instance from its preview.
@@ -30,23 +65,28 @@ func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) 
 		p.askForDecision()
 		return
 	}
+	if found.Point != history.PointMissing {
+		p.offerPoints(v, change, found.Objections)
+	}
 	if above := rewindways.Above(found); above != nil {
 		p.offer("Open the run above", v.Of(above.Instance), rewindways.AboveText(above)+".")
 	}
-	if len(p.Undone) > 0 {
-		if other := p.Undone[0].Instance; other != v.id() && slices.Contains(found.Objections, history.ObjectionKeepOnly) {
-			p.offer("Open the run with the saga", v.Of(other), fmt.Sprintf("The saga belongs to “%s”. Wait for its end, and consider rewinding that run instead.", other))
-		}
-		if choice := change.Undone.Choice(); choice != "" {
-			p.Verb, p.Danger = undoneVerb(choice), true
-		}
+	if choice := change.Undone.Choice(); choice != "" && len(p.Undone) > 0 {
+		p.Verb, p.Danger = undoneVerb(choice), true
 	}
 	try := func(c history.Change) (history.Preview, error) { return v.client.Preview(ctx, v.id(), c) }
 	ways, err := rewindways.Way{Run: v.id(), Change: change}.Others(p.Preview, try)
 	if err != nil {
 		p.Problem = sentence("could not check the other choices: " + err.Error())
 	}
+	if rewindways.SagaElsewhere(v.id(), p.Preview, ways) {
+		other := p.Undone[0].Instance
+		p.offer("Open the run with the saga", v.Of(other), fmt.Sprintf("The saga belongs to “%s”. Wait for its end, and consider rewinding that run instead.", other))
+	}
 	for _, w := range ways {
+		if w.Plan == nil && w.Change.Undone == change.Undone { // it only adds a decision, which the table offers
+			continue
+		}
 		p.offer(wayButton(change, w.Change), v.withRewind(w.Change), w.Text()+".")
 	}
 }
@@ -68,6 +108,9 @@ func wayButton(given, c history.Change) string {
 	}
 	if adds(history.KeepFailure) {
 		text += " and keep the failure"
+	}
+	if adds(history.Redo) {
+		text += fmt.Sprintf(", also “%s”", c.Guard.Decisions[len(c.Guard.Decisions)-1].Step)
 	}
 	if c.Undone.AllowsRepeats() && !given.Undone.AllowsRepeats() {
 		text += " and allow repeats"

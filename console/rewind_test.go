@@ -29,6 +29,7 @@ func TestRewindOffersChoicesForUndoneSteps(t *testing.T) {
 		s.confirm(s.dialog("action=rewind&status=failed", "undone steps in 1 of them. The rewind is refused for 1"), "1 done")
 		s.expect(s.ask("jobs?hub=shop", nil), http.StatusOK, "a</a> was refused. The undone steps must be redone or kept.")
 		s.namesNoFlag("jobs?hub=shop")
+		s.expect(s.ask("jobs?hub=shop", nil), http.StatusOK, `status failed">Failed`)
 		s.confirm(s.dialog("action=rewind&status=failed&undone=redo", "refused for 0"), "2 done")
 	})
 }
@@ -45,7 +46,9 @@ func TestRewindOffersRepeats(t *testing.T) {
 func TestBulkRewindOffersRepeats(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.start("a", `"unknown"`)
-		s.dialog("action=rewind&status=failed&undone=redo", "undone=redo%2Brepeats")
+		for _, text := range []string{`id="refusal"`, "Nothing would change", "1 of them would be refused", "undone=redo%2Brepeats"} {
+			s.dialog("action=rewind&status=failed&undone=redo", text)
+		}
 		s.confirm(s.dialog("action=rewind&status=failed&undone=redo%2Brepeats", "Repeats are allowed"), "1 done")
 	})
 }

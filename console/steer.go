@@ -56,14 +56,16 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 			p.Verb += " under a new ID"
 		}
 	case action.Undone:
-		change.Undone, change.Guard = history.Undone(v.Get("undone")), v.rewindGuard()
-		p.Danger = change.Undone.AllowsRepeats() || v.query.Has(string(history.RunAgain)) || v.query.Has(string(history.Ignore))
+		p.readRewind(v, &change)
 	}
 	return p, change
 }
 
 // planInstance plans a change of one orchestration.
 func planInstance(ctx context.Context, v *visit) (*plan, error) {
+	if _, err := v.readGuard(); err != nil {
+		return nil, inputError{err}
+	}
 	p, change := planChange(v, v.Get("id"), v.Of(v.id()))
 	if p.Asks {
 		return p, nil

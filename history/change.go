@@ -70,8 +70,14 @@ func (c Change) WithDefaults() Change {
 
 // Fits reports whether the change does something to an orchestration with the given status.
 func (c Change) Fits(s Status) bool {
+	if c.Action == Rewind { // without a point, it goes back to where the run went wrong
+		return c.HasPoint() || s.Ended() && s != Completed
+	}
 	return c.NewIDs || slices.Contains(actions.Of(c.Action).Statuses, s.String())
 }
+
+// HasPoint reports whether the change names the step to which a run goes back.
+func (c Change) HasPoint() bool { return c.Guard != nil && c.Guard.From != "" }
 
 // Validate reports what is wrong with a change.
 func (c Change) Validate() error {
@@ -106,7 +112,8 @@ func (c Change) Validate() error {
 }
 
 // Fitting returns the filter with only those statuses that the change can change. It fails if none is left,
-// or if the change is not valid. A rewind with a filter for [WaitsForDecision] decides for running orchestrations.
+// or if the change is not valid. A rewind takes only failed orchestrations, unless it has a point or the filter has
+// statuses. With a filter for [WaitsForDecision], it decides for running ones.
 func (c Change) Fitting(f Filter) (Filter, error) {
 	if err := c.Validate(); err != nil {
 		return f, err
@@ -118,24 +125,34 @@ func (c Change) Fitting(f Filter) (Filter, error) {
 	if w, _ := ParseWait(f.WaitsFor); action.Activities && w.Kind != WaitsForActivity {
 		return f, fmt.Errorf("%s needs the filter --waits-for activity:NAME", c.Action)
 	}
-	if c.Action == Rewind && f.WaitsFor == WaitsForDecision.String() {
-		action.Statuses = []string{Running.String()}
-	}
 	if c.Action == Restart && f.Parent == "" { // the restart of a parent repeats its children
 		f.TopLevel = true
 	}
 	if c.NewIDs { // the old orchestration stays as it is
 		return f, nil
 	}
-	if len(f.Status) == 0 {
-		f.Status = []Status{Pending, Running, Suspended, Completed, Failed, Canceled, Terminated}
+	fits := c.Fits
+	if c.OnlyDecides(f) {
+		fits = func(s Status) bool { return s == Running }
+	} else if c.Action == Rewind && !c.HasPoint() && len(f.Status) == 0 {
+		f.Status = []Status{Failed}
 	}
-	f.Status = slices.DeleteFunc(slices.Clone(f.Status), func(s Status) bool { return !slices.Contains(action.Statuses, s.String()) })
+	unfit := func(s Status) bool { return !fits(s) }
+	possible := slices.DeleteFunc([]Status{Pending, Running, Suspended, Completed, Failed, Canceled, Terminated}, unfit)
 	if len(f.Status) == 0 {
-		possible := strings.ToLower(strings.Join(action.Statuses, ", "))
-		return f, fmt.Errorf("%s does not change orchestrations with this status, only those that are %s", c.Action, possible)
+		f.Status = possible
 	}
-	return f, nil
+	if f.Status = slices.DeleteFunc(slices.Clone(f.Status), unfit); len(f.Status) > 0 {
+		return f, nil
+	}
+	var names []string
+	for _, s := range possible {
+		names = append(names, strings.ToLower(s.String()))
+	}
+	if c.Action == Rewind && !c.OnlyDecides(f) {
+		return f, fmt.Errorf("name the step from which to rewind orchestrations with this status; only those that are %s need none", strings.Join(names, ", "))
+	}
+	return f, fmt.Errorf("%s does not change orchestrations with this status, only those that are %s", c.Action, strings.Join(names, ", "))
 }
 
 // OnlyDecides reports whether a job with the filter only gives decisions to runs that were rewound already.

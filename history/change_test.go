@@ -14,6 +14,8 @@ func TestChangeFitsStatus(t *testing.T) {
 		{Change{Action: Rewind}, nil, []Status{Failed}},
 		{Change{Action: Rewind}, []Status{Failed, Completed}, []Status{Failed}},
 		{Change{Action: Rewind}, []Status{Completed}, nil},
+		{Change{Action: Rewind}, []Status{Terminated, Running}, []Status{Terminated}},
+		{Change{Action: Rewind, Guard: &Guard{From: "ask"}}, nil, []Status{Pending, Running, Suspended, Completed, Failed, Canceled, Terminated}},
 		{Change{Action: Purge}, []Status{Running, Terminated}, []Status{Terminated}},
 		{Change{Action: Purge}, []Status{Running}, nil},
 		{Change{Action: Resume}, nil, []Status{Suspended}},

@@ -179,57 +179,6 @@ const (
 	ReasonMessage    StepReason = "message"      // it may be an answer to the old result of a step that is redone
 )
 
-// Objection says why a rewind or a fork is refused.
-type Objection string
-
-// An [Undone] overcomes these.
-const (
-	ObjectionUndone   Objection = "undone"    // redo or keep
-	ObjectionKeepOnly Objection = "keep-only" // a step was undone, or may have been, and cannot be redone
-)
-
-// [Undone.AllowRepeats] overrules these.
-const (
-	ObjectionAtMostOnce  Objection = "at-most-once"
-	ObjectionUnanswered  Objection = "unanswered"
-	ObjectionChildGone   Objection = "child-gone"
-	ObjectionTakenID     Objection = "taken-id"    // a child was not started, and the run that has its ID would stand in for it
-	ObjectionCanceled    Objection = "canceled"    // the run was canceled before it failed, and would forget that
-	ObjectionInterrupted Objection = "interrupted" // the run was ended before its code went on from the last rewind
-	ObjectionStreams     Objection = "streams"     // streams would get their items again
-	ObjectionFork        Objection = "fork"        // a fork repeats the later steps of its original
-	ObjectionLaterRun    Objection = "later-run"   // a later run of its schedule has completed, and may have done its work
-)
-
-// Overrulable reports whether [Undone.AllowRepeats] overrules the objection.
-func (o Objection) Overrulable() bool {
-	switch o {
-	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionTakenID, ObjectionCanceled, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionLaterRun:
-		return true
-	}
-	return false
-}
-
-// ObjectionParent refuses the rewind of a child alone: its parent has got the failure, and may have replaced the
-// child. [RunAgain] for the name of the child's orchestrator overrules it.
-const ObjectionParent Objection = "parent"
-
-// ObjectionDecision says that a step or a message needs a [Decision]. Its line in the plan has the choices.
-const ObjectionDecision Objection = "decision"
-
-// ObjectionNoResult refuses [KeepResult] for a step that has no result, may have acted, and would run again.
-// [KeepFailure] or [RunAgain] for that step overcomes it.
-const ObjectionNoResult Objection = "no-result"
-
-// No choice overcomes these.
-const (
-	ObjectionLock      Objection = "lock" // it has failed in a critical section
-	ObjectionTooLarge  Objection = "too-large"
-	ObjectionDisplaced Objection = "displaced" // its queue would not take it back
-	ObjectionOverlap   Objection = "overlap"   // another run of its schedule is open
-	ObjectionFrom      Objection = "from"      // [Guard].From names no single step, or is missing
-)
-
 func (s *PlannedStep) fields(c *pack.Codec) {
 	c.Array(16)
 	pack.Number(c, &s.Number)

@@ -5,7 +5,7 @@ type Preview struct {
 	// Refusal says why the action is not possible, or would change nothing. Empty: it is possible. If the
 	// caller only lacks a role, the other fields are set, too.
 	Refusal string `json:"refusal,omitempty"`
-	// ShortRefusal is set with most refusals of a rewind. It explains the objections of the plan, and names no flag.
+	// ShortRefusal is set if the plan has objections. It says the same without the flags of the command.
 	ShortRefusal string   `json:"shortRefusal,omitempty" msgpack:"-"`
 	Consequences []string `json:"consequences,omitempty"`
 	// Losses are those consequences of a purge that a person should also see without a dry run.

@@ -116,12 +116,12 @@ func (f *ForkPoint) way(choice history.Undone) (int64, []*rewind.Undo, error) {
 		return cut, undone, err
 	}
 	if cut == 0 {
-		return cut, undone, rewind.Refuse(history.ObjectionKeepOnly, "a saga has undone the very first step; restart the orchestration under a new ID instead")
+		return cut, undone, rewind.Refuse(history.ObjectionUndone, "a saga has undone the very first step; restart the orchestration under a new ID instead")
 	}
 	// No beginning is known to be safe: an undo can reach the steps of an earlier execution, or find those of the
 	// original by a key in the input.
 	if !choice.AllowsRepeats() {
-		return cut, undone, rewind.Refuse(history.ObjectionFork, "any fork of this run would run its later steps a second time, and either run could undo a step that both share; "+
+		return cut, undone, rewind.Refuse(history.ObjectionRepeats, "any fork of this run would run its later steps a second time, and either run could undo a step that both share; "+
 			"if that does no harm, add --allow-repeats")
 	}
 	return cut, undone, nil

@@ -50,7 +50,7 @@ func (w *rewinding) findItems(s Reader, left []history.KeptDecision, allowRepeat
 				if full := w.rowsLeft < 0 || w.bytesLeft < 0; full && allowRepeats {
 					return nil
 				} else if full {
-					return rewind.NotRewindable(rewind.Refuse(history.ObjectionStreams,
+					return rewind.NotRewindable(rewind.Refuse(history.ObjectionRepeats,
 						"it has published too much since its first failure, and only %d items can be recognized; add --allow-repeats to let stream %q get the others again", len(w.items), span.Stream))
 				}
 				item := history.ItemSpan{Stream: span.Stream, Row: span.Row, From: span.From + int64(i), Count: 1}

@@ -55,7 +55,7 @@ func (w *rewinding) findProgress(s Reader, allowRepeats bool) error {
 		return true
 	})
 	if err == nil && dropped && !allowRepeats {
-		err = rewind.NotRewindable(rewind.Refuse(history.ObjectionStreams,
+		err = rewind.NotRewindable(rewind.Refuse(history.ObjectionRepeats,
 			"its activities have saved more than %d bytes of progress; add --allow-repeats to let some begin anew, and write their items again", maxMovedProgressBytes))
 	}
 	return err

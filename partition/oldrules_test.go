@@ -61,7 +61,7 @@ func TestRewindTakesACancellationBackOnlyIfAllowed(t *testing.T) {
 	forOldRulesAndPlainSDK(t, func(t *testing.T, u unmarkedRun) {
 		u.turn(&history.ExecutionCancelRequested{Reason: "unwanted"}, &history.TaskCanceled{TaskID: 0}, failedWith(&history.Failure{Message: "gave up"}))
 		f, err := ForecastRewind(u.s, anAddress, u.r, RewindOptions{})
-		if !errors.Is(err, history.ErrNotRewindable) || !f.Uncancels || !slices.Contains(f.Plan.Objections, history.ObjectionCanceled) {
+		if !errors.Is(err, history.ErrNotRewindable) || !f.Uncancels || !slices.Contains(f.Plan.Objections, history.ObjectionRepeats) {
 			t.Errorf("the forecast is %+v, %v", f, err)
 		}
 		_, err = Rewind(u.s, anAddress, u.r, RewindOptions{Undone: history.Undone("").AllowRepeats()}, at(9))

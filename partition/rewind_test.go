@@ -109,7 +109,7 @@ func TestInterruptedRewindWithoutItsEvent(t *testing.T) {
 	terminated := &history.ExecutionCompleted{Status: history.Terminated}
 	apply(t, s, r, Turn{Began: at(3), ByServer: true, Waiting: waiting, Episode: history.Episode{Decided: []history.Event{{ID: 1, Body: terminated}}}})
 
-	if f, err := ForecastRewind(s, anAddress, r, RewindOptions{}); !errors.Is(err, history.ErrNotRewindable) || !slices.Contains(f.Plan.Objections, history.ObjectionInterrupted) {
+	if f, err := ForecastRewind(s, anAddress, r, RewindOptions{}); !errors.Is(err, history.ErrNotRewindable) || !slices.Contains(f.Plan.Objections, history.ObjectionRepeats) {
 		t.Errorf("the forecast is %+v, %v", f, err)
 	}
 	if _, err := Rewind(s, anAddress, r, RewindOptions{Undone: history.Undone("").AllowRepeats()}, at(4)); err != nil {

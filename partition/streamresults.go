@@ -179,7 +179,7 @@ func (w *rewinding) checkItems(s Reader, allowRepeats bool) error {
 			case allowRepeats:
 				d.Outcome = nil
 			default:
-				return rewind.NotRewindable(rewind.Refuse(history.ObjectionStreams,
+				return rewind.NotRewindable(rewind.Refuse(history.ObjectionRepeats,
 					"its streams would get more than %d bytes of retracted items again; add --allow-repeats to run their activities again, such as %q", maxRepeatedItemBytes, d.Name()))
 			}
 		}

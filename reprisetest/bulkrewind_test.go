@@ -26,7 +26,7 @@ func (w *kiosk) changesAll(f client.Filter, change client.Change, done, skipped,
 	id, _, err := w.Client().StartJob(w.t.Context(), f, change, client.AnyNumber())
 	time.Sleep(5 * time.Second)
 	job, unread := w.Client().Job(w.t.Context(), id)
-	if err != nil || unread != nil || job.Status != history.Completed || job.Done != done || job.Skipped != skipped || job.Failed != failed {
+	if err != nil || unread != nil || !job.Status.Ended() || (job.Status == history.Completed) != (failed == 0) || job.Done != done || job.Skipped != skipped || job.Failed != failed {
 		w.t.Fatalf("%+v, %v, %v; want %d done, %d skipped, %d failed", job, err, unread, done, skipped, failed)
 	}
 	return job

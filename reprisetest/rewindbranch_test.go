@@ -141,7 +141,7 @@ func TestObjectionOfAChildRefusesTheRewindOfItsParent(t *testing.T) {
 		w.fails(kioskOuter, "")
 		repaired.Store(true)
 		w.refused(w.rewind(""), "has no answer")
-		if why, err := w.Client().Why(t.Context(), "order"); err != nil || !strings.Contains(why.String(), "an entity has not answered") {
+		if why, err := w.Client().Why(t.Context(), "order"); err != nil || !strings.Contains(why.String(), "has no answer") {
 			t.Errorf("why says %v, %v", why, err)
 		}
 		time.Sleep(time.Minute) // of simulated time, until the entity has answered

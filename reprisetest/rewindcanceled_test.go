@@ -104,7 +104,7 @@ func TestRewindThatForgetsACancellation(t *testing.T) {
 			w := newKioskIn(rules.registry(), t, start, ownError)
 			w.withdraws(kioskOrder, "order", "")
 			w.refused(w.rewind(""), "take the cancellation back")
-			if n := w.dryRunOfAll(rewind); n.Objections[history.ObjectionCanceled] != 1 || n.Uncancels != 0 {
+			if n := w.dryRunOfAll(rewind); n.Objections[history.ObjectionRepeats] != 1 || n.Uncancels != 0 {
 				t.Errorf("dry run: %+v", n)
 			}
 			w.changesAll(client.Filter{}, rewind, 0, 0, 1)

@@ -167,7 +167,7 @@ func TestRepairsBillNoDayTwice(t *testing.T) {
 			in, err := b.c.Status(ctx, failed)
 			b.must(err)
 			event := int(in.HistoryEvents - 1)
-			if dry, err := b.c.PreviewFork(ctx, failed, event, client.ForkOptions{}); err != nil || !slices.Contains(dry.Plan.Objections, history.ObjectionLaterRun) {
+			if dry, err := b.c.PreviewFork(ctx, failed, event, client.ForkOptions{}); err != nil || !slices.Contains(dry.Plan.Objections, history.ObjectionRepeats) {
 				t.Errorf("preview of a fork of a billed week: %+v, %v", dry, err)
 			}
 			if _, err := b.c.ForkWith(ctx, failed, event, client.ForkOptions{ID: "fork"}); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "restart this run if it uses the last result") {

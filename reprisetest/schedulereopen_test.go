@@ -143,7 +143,7 @@ func TestReopeningMeetsTheNextRun(t *testing.T) {
 
 			p.at(2, 25)
 			dry, err := c.Preview(ctx, p.failed, client.Change{Action: history.Rewind})
-			if err != nil || !slices.Equal(dry.Plan.Objections, []history.Objection{history.ObjectionLaterRun}) || p.reopen("rewind") == nil {
+			if err != nil || !slices.Equal(dry.Plan.Objections, []history.Objection{history.ObjectionRepeats}) || p.reopen("rewind") == nil {
 				t.Errorf("%s: a rewind after the next run: %+v, %v", policy, dry, err)
 			}
 			if _, err := c.Restart(ctx, p.failed, client.AllowRepeats(), client.AsNew(history.InstanceID(next))); !errors.Is(err, client.ErrExists) {

@@ -73,7 +73,7 @@ func TestJobRepairsScheduledRunsInTurn(t *testing.T) {
 				p.Crash()
 				time.Sleep(4*c.takes + 5*time.Minute) // simulated
 				job, err := p.Client().Job(t.Context(), id)
-				if err != nil || job.Status != history.Completed || job.Done != c.done || job.Failed != 3-c.done || int64(paid.Load()) != 1+c.done {
+				if err != nil || !job.Status.Ended() || job.EndedEarly() || job.Done != c.done || job.Failed != 3-c.done || int64(paid.Load()) != 1+c.done {
 					t.Errorf("%d runs have paid: %+v, %v", paid.Load(), job, err)
 				}
 			})

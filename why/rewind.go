@@ -70,7 +70,11 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	if hasUnreadInput(f.Failure, p.Plan) {
 		answer.Advice = slices.Insert(answer.Advice, 0, Advice{"A rewind keeps the input. If that is wrong, start it again with the right one", a.startAgain(f)})
 	}
-	if len(p.Undone) > 0 && p.Undone[0].Instance != a.id && slices.Contains(p.Plan.Objections, history.ObjectionKeepOnly) {
+	ways, err := first.Accepted(p, try)
+	if err != nil {
+		return err
+	}
+	if rewindways.SagaElsewhere(a.id, p, ways) {
 		owner := advisor{a.hub, p.Undone[0].Instance}
 		answer.Advice = append(answer.Advice, Advice{fmt.Sprintf("That saga is in %s. See whether its rewind can redo the steps", owner.id), owner.about("why")})
 	} else if above := rewindways.Above(p.Plan); above != nil {
@@ -81,10 +85,6 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 		return err
 	}
 	answer.Advice = append(answer.Advice, cleanups...)
-	ways, err := first.Accepted(p, try)
-	if err != nil {
-		return err
-	}
 	if len(ways) == 0 {
 		answer.Advice = append(answer.Advice, a.withoutRewind(p.Plan))
 		return nil
@@ -135,7 +135,7 @@ const maxChildPlans = 5
 
 // cleanupsBelow advises the rewinds of children that finish a failed cleanup, if that of p would forget a cancellation.
 func (a advisor) cleanupsBelow(f Facts, p *history.Plan) (all []Advice, _ error) {
-	if !slices.Contains(p.Objections, history.ObjectionCanceled) {
+	if !p.Uncancels || !p.Has(history.ObjectionRepeats) {
 		return nil, nil
 	}
 	var read []history.InstanceID
@@ -196,8 +196,8 @@ func aboutPlan(p history.Preview) (all []string) {
 	case history.PointTimeout:
 		all = append(all, "A time limit has passed, and stays expired in a plain rewind.")
 	}
-	for _, o := range p.Plan.Objections {
-		all = append(all, fmt.Sprintf("A plain rewind is refused: %s.", rewindways.ObjectionText(o)))
+	if len(p.Plan.Objections) > 0 {
+		all = append(all, "A plain rewind is refused. "+cmp.Or(p.ShortRefusal, rewindways.ObjectionText(p.Plan.Objections[0])))
 	}
 	return all
 }
@@ -226,6 +226,8 @@ func (a advisor) onDecision(c history.Cause, f Facts) (*history.Plan, []Advice) 
 	p, err := f.Preview(a.id, plain.Change)
 	if err != nil {
 		all = append(all, Advice{fmt.Sprintf("Its plan could not be read (%v). Ask for it again", err), a.command("rewind", []string{string(a.id)}, "--dry-run")})
+	} else if p.Plan != nil && p.Plan.Stage == history.PlanProposed { // it has claimed its steps meanwhile
+		return nil, all
 	} else if p.Plan != nil && p.Plan.Stage == history.PlanParked {
 		if p.Plan.Recorded {
 			all[0].Text = "Decide. Other code would not help, because the history has the step that is held back"

@@ -14,9 +14,9 @@ func TestOnlyAcceptedRewindsAreAdvised(t *testing.T) {
 	// Each case has the objection to each rewind, by its flags. The others are refused without a plan.
 	for want, objections := range map[string]map[string]history.Objection{
 		"rewind a":                           {"": ""},
-		"rewind a --allow-repeats --dry-run": {"": "at-most-once", "--allow-repeats": ""},
-		"rewind a --undone keep":             {"": "undone", "--undone redo": "keep-only", "--undone keep": ""},
-		"history a":                          {"": "undone", "--undone redo": "lock", "--undone keep": "lock"},
+		"rewind a --allow-repeats --dry-run": {"": "repeats", "--allow-repeats": ""},
+		"rewind a --undone keep":             {"": "undone", "--undone redo": "undone", "--undone keep": ""},
+		"history a":                          {"": "undone", "--undone redo": "impossible", "--undone keep": "impossible"},
 		"restart a --allow-repeats":          {"": "displaced"},
 		"rewind a --dry-run":                 {},
 

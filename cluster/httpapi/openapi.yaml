@@ -37,11 +37,18 @@ x-shared:
   - &reason {name: reason, in: query, schema: {type: string}, description: A text for the history.}
   - &recursive {name: recursive, in: query, schema: {type: boolean, default: true}, description: "Cover the sub-orchestrations, too."}
   - &undone {name: undone, in: query, schema: {type: string, enum: [redo, keep]}, description: What happens to steps that a saga has undone. Without it such a rewind is refused.}
-  - &from {name: from, in: query, schema: {type: string}, description: The number or the name of the failed step or expired wait to which the run goes back.}
+  - &from {name: from, in: query, schema: {type: string}, description: The number or the name of the step or expired wait to which the run goes back. A step that has succeeded runs again with a new key.}
+  - &fromFirst {name: from-first, in: query, schema: {type: string}, description: Go back to the first step with this name.}
+  - &fromLast {name: from-last, in: query, schema: {type: string}, description: Go back to the last step with this name.}
+  - &fromRelease {name: from-release, in: query, schema: {type: string}, description: Go back to the first step that this release has run.}
+  - &withParents {name: with-parents, in: query, schema: {type: boolean, default: false}, description: "Rewind the runs above a sub-orchestration, too."}
   - &runAgain {name: run-again, in: query, schema: &texts {type: array, items: {type: string}}, description: Failed or undone steps that run without waiting for later steps.}
   - &keepFailure {name: keep-failure, in: query, schema: *texts, description: Steps that keep their failure.}
   - &keepResult {name: keep-result, in: query, schema: *texts, description: Steps that keep their result even with another input.}
   - &ignore {name: ignore, in: query, schema: *texts, description: Steps without which the run may go on. They act again if their input changes.}
+  - &redo {name: redo, in: query, schema: *texts, description: Steps that have succeeded and run again with new keys.}
+  - &deliver {name: deliver, in: query, schema: *texts, description: Events and updates that came after a redone step and are delivered again.}
+  - &drop {name: drop, in: query, schema: *texts, description: Events and updates that came after a redone step and are dropped.}
   - &restartWithNewInstanceId {name: restartWithNewInstanceId, in: query, schema: {type: boolean, default: true}, description: Keep the old instance.}
   - &allowRepeats {name: allowRepeats, in: query, required: true, schema: {type: boolean}, description: Must be true. All steps run again.}
   - &lastOperationTimeFrom {name: lastOperationTimeFrom, in: query, schema: {type: string, format: date-time}, description: Changed at or after this time.}
@@ -267,16 +274,16 @@ paths:
   /instances/{instanceId}/rewind:
     post:
       operationId: rewind
-      summary: Rewind a failed instance, or decide for a rewound one
+      summary: Rewind an instance to its failure or to a step, or decide for a rewound one
       description: The run parks before it would repeat or replace a step that has acted. An unknown parameter gives 400.
       x-role: operate
-      parameters: [*instanceId, *taskHub, *connection, *reason, *undone, *from, *runAgain, *keepFailure, *keepResult, *ignore]
+      parameters: [*instanceId, *taskHub, *connection, *reason, *undone, *from, *fromFirst, *fromLast, *fromRelease, *withParents, *runAgain, *keepFailure, *keepResult, *ignore, *redo, *deliver, *drop]
       responses: *steered
     get:
       operationId: previewRewind
       summary: Read the plan of a rewind
       x-role: read
-      parameters: [*instanceId, *taskHub, *connection, *undone, *from, *runAgain, *keepFailure, *keepResult, *ignore]
+      parameters: [*instanceId, *taskHub, *connection, *undone, *from, *fromFirst, *fromLast, *fromRelease, *withParents, *runAgain, *keepFailure, *keepResult, *ignore, *redo, *deliver, *drop]
       responses: *previewed
   /instances/{instanceId}/restart:
     post:
@@ -442,6 +449,7 @@ components:
         point: {type: string, example: failed-step}
         from: {type: integer, description: The step to which the run goes back.}
         uncancels: {type: boolean, description: The run would forget its cancellation.}
+        stops: {type: boolean, description: "The run has not ended, and is stopped first."}
         steps: {type: array, items: {$ref: "#/components/schemas/PlannedStep"}}
         moreSteps: {type: integer}
         recorded: {type: boolean, description: The history of the parked run has a step that is held back. Other code cannot change it.}
@@ -458,7 +466,7 @@ components:
         before: {type: string, example: failed}
         failure: {type: string}
         after: {type: integer, description: The failed step that it has followed.}
-        plan: {type: string, description: "keep, run or decide."}
+        plan: {type: string, description: "keep, run, drop or decide."}
         reason: {type: string, example: same-key}
         awaits: {type: integer, description: The first step that must be settled before it runs.}
         choices: {<<: *texts, description: The parameters that would change its plan.}

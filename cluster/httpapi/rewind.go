@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,7 +18,7 @@ func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
 		return answer{}, err
 	}
 	c.about.Change = rewindways.Choices(change.Undone, change.Guard)
-	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
+	if err := h.refuseEnded(ctx, c, history.Failed); err != nil && !(change.HasPoint() && errors.Is(err, api.ErrEnded)) {
 		return answer{}, err
 	}
 	err = h.node.Repairs().Rewind(ctx, api.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: change.Undone, Guard: change.Guard})
@@ -49,19 +50,12 @@ func (h *Handler) previewRewind(ctx context.Context, c *call) (answer, error) {
 
 // rewindChange reads the parameters of a rewind.
 func (c *call) rewindChange() (history.Change, error) {
-	q, names := c.query, []string{"from"}
-	change := history.Change{Action: history.Rewind, Undone: history.Undone(q.text("undone")), Guard: &history.Guard{From: q.text("from")}}
-	for _, choice := range history.Choices() {
-		names = append(names, string(choice))
-		for _, step := range q.list(string(choice)) {
-			change.Guard.Decisions = append(change.Guard.Decisions, history.Decision{Choice: choice, Step: step})
-		}
+	c.query.only(append(rewindways.GuardNames(), "undone", "reason", "taskHub", "connection", "code")...) // a misspelt decision must not get lost
+	guard, err := rewindways.ReadGuard(c.query.list, "")
+	if err != nil {
+		err = invalid("%v", err)
 	}
-	q.only(append(names, "undone", "reason", "taskHub", "connection", "code")...) // a misspelt decision must not get lost
-	if q.notEmpty("from"); len(q.list("from")) > 1 {
-		q.refuse("from", "one step")
-	}
-	return change, q.err
+	return history.Change{Action: history.Rewind, Undone: history.Undone(c.query.text("undone")), Guard: guard}, cmp.Or(c.query.err, err)
 }
 
 type rewindPreview struct {

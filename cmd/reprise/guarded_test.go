@@ -169,12 +169,21 @@ func TestGuardedBulkRewind(t *testing.T) {
 	s.fail("apology1", "apology2", "own1")
 	s.says(cli.ExitOK, "now", `2 × orchestrator "order" has failed`, `1 × orchestrator "order" has failed`, "Filter --status failed --name order --failure")
 	s.says(cli.ExitOK, "rewind --failure ship --dry-run", "2 mail completed needs your decision", "--ignore mail")
-	s.says(cli.ExitEnded, "rewind --failure ship --from nothing --yes", "apology1: the instance cannot be rewound", "steps to decide in apology1", "!apology1 was refused")
+	s.says(cli.ExitRefused, "rewind --failure ship --from nothing --yes", "Nothing would change", "!Done")
 	s.says(cli.ExitDecision, "rewind --failure ship --yes", "2 of them are parked", "--waits-for decision", "--changed-after")
 	s.says(cli.ExitOK, "rewind --failure stock --yes", "Done 1", "!parked")
 	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail --dry-run", "!--ignore mail")
 	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail --ignore mial --yes", "rewind --ignore mail", `"mial" names no step`, `!"mail" names`)
 	s.hasDone("ship ship")
+}
+
+func TestAJobWithARefusedRunHasFailed(t *testing.T) {
+	s := newOutage(t)
+	s.fail("wires1", "declined1")
+	s.says(cli.ExitOK, "rewind --name order --dry-run", "would rewind 1 orchestrations", "1 of them would be refused. For example, wires1: ")
+	s.says(cli.ExitEnded, "rewind --name order --yes", "1 of them would be refused", "Status Failed", "Done 1", "!at least",
+		"wires1: the instance cannot be rewound", "steps to decide in wires1", "1 of 2 orchestrations could not be changed")
+	s.says(cli.ExitOK, "job list", "rewind Failed")
 }
 
 func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
@@ -251,7 +260,7 @@ func TestAChildAloneIsGuardedAgainstItsParents(t *testing.T) {
 	s.fail("refunds1", "passes1")
 	s.says(cli.ExitOK, "why deep", "reprise why refunds1", "reprise rewind deep --run-again order")
 	s.says(cli.ExitRefused, "rewind deep --allow-repeats", "gone on without it", "reprise why refunds1")
-	s.says(cli.ExitEnded, "rewind --id-prefix deep --yes", "deep: ", "gone on without it", "!deep was refused")
+	s.says(cli.ExitRefused, "rewind --id-prefix deep --yes", "deep: ", "Nothing would change", "!Done")
 	s.says(cli.ExitRefused, "rewind deep --dry-run")
 	s.says(cli.ExitDecision, "rewind --id-prefix refunds1 --top-level --yes", "1 of them is parked")
 	s.says(cli.ExitRefused, "rewind deep", "has not ended")

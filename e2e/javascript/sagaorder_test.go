@@ -148,18 +148,18 @@ func (o *order) rewind(ctx context.Context, t *testing.T) {
 		choice = history.RedoUndone
 		plan = o.plan(ctx, t, choice, nil)
 	}
-	if slices.Contains(plan.Objections, history.ObjectionKeepOnly) {
+	if slices.Contains(plan.Objections, history.ObjectionUndone) {
 		choice = history.KeepUndone
 		plan = o.plan(ctx, t, choice, nil)
 	}
 	redos := redosIn(plan)
 	plan = o.plan(ctx, t, choice, redos)
-	if slices.Contains(plan.Objections, history.ObjectionAtMostOnce) {
+	if slices.Contains(plan.Objections, history.ObjectionRepeats) && slices.ContainsFunc(plan.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonAtMostOnce }) {
 		o.ledger.act("recall", "by hand")
 		choice = choice.AllowRepeats()
 		plan = o.plan(ctx, t, choice, redos)
 	}
-	if slices.Contains(plan.Objections, history.ObjectionCanceled) { // the customer wants the order after all
+	if slices.Contains(plan.Objections, history.ObjectionRepeats) && plan.Uncancels { // the customer wants the order after all
 		choice = choice.AllowRepeats()
 		plan = o.plan(ctx, t, choice, redos)
 	}

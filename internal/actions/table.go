@@ -3,7 +3,7 @@ package actions
 // Action is a row of [Table]. It has actions and statuses as text, because package history imports this one.
 type Action struct {
 	Name       string   // its history.Action, and its command
-	Statuses   []string // of the orchestrations that it changes
+	Statuses   []string // of the orchestrations that it changes; a rewind changes others, too, if the caller says so
 	OnlyParked bool     // these must also wait for code
 	Activities bool     // it changes their failing activities; for one orchestration, the caller names the task instead
 
@@ -40,8 +40,8 @@ var Table = []Action{
 	{Name: "terminate", Statuses: open, Reason: true, Recursive: true, Family: true, Repeatable: true, Danger: true,
 		Effect: "They end at once. Their code cannot clean up."},
 	{Name: "rewind", Statuses: []string{"Failed"}, Reason: true, Undone: true, Payloads: true,
-		Unfit:  ". Only an orchestration that has failed can be rewound.",
-		Effect: "Their failed activities and children run again, which may have acted before. Other results stay."},
+		Unfit:  ". To rewind it, name the step from which it runs again.",
+		Effect: "They go back to their failure, or to the step that you name. Failed steps run again, and may have acted before."},
 	{Name: "restart", Statuses: ended, NewIDs: true, Payloads: true, Danger: true,
 		Unfit:  ". Restart it under a new ID, or terminate it first.",
 		Effect: "Each one runs again from its beginning, with all effects. Children count only if you select them by their parent."},

@@ -4,24 +4,22 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
-// risks say what to check before an objection is overruled.
-var risks = map[history.Objection]string{
-	history.ObjectionAtMostOnce:  StopLostText + ". Ask the service whether the step has taken effect. Run it again only if it has not",
-	history.ObjectionUnanswered:  "Look at the entity first. Send the call again only if the entity has not run it, and will not",
-	history.ObjectionTakenID:     "The run that has the ID stands in for the sub-orchestration. Check first that it does the same work, or else purge it",
-	history.ObjectionChildGone:   "The purged sub-orchestration runs all its steps again. Check first that this does no harm",
-	history.ObjectionCanceled:    UncancelsText,
-	history.ObjectionInterrupted: "Steps from before the last rewind may run twice. Check first that this does no harm",
-	history.ObjectionStreams:     "Activities or the orchestrator add some of their items twice. Check first that this does no harm",
-	history.ObjectionLaterRun:    "Check first that no other run of its schedule has done its work since, as one that uses the last result does",
+// risks say what to check before repeats are allowed for a step.
+var risks = map[history.StepReason]string{
+	history.ReasonAtMostOnce: StopLostText + ". Ask the service whether the step has taken effect. Run it again only if it has not",
+	history.ReasonUnanswered: "Look at the entity first. Send the call again only if the entity has not run it, and will not",
+	history.ReasonTakenID:    "The run that has the ID stands in for the sub-orchestration. Check first that it does the same work, or else purge it",
+	history.ReasonChildGone:  "The purged sub-orchestration runs all its steps again. Check first that this does no harm",
 }
+
+// otherRisk stands for those of no single step.
+const otherRisk = "Work may be done twice, as the refusal says. Check first that this does no harm"
 
 // StopLostText comes before a look at a step with an unknown outcome.
 const StopLostText = "If the step's worker or node was lost, make sure first that this process is stopped: one that only hangs can still act"
@@ -117,6 +115,12 @@ func decisionText(c history.Choice, s history.PlannedStep) string {
 	case c == history.RunAgain:
 		return fmt.Sprintf("Run %q now. Choose this only if no later step depends on its outcome. "+
 			"If one has replaced it, the work is done twice. If one was a refund, the work is not paid for", s.Name)
+	case c == history.Redo:
+		return fmt.Sprintf("Run %q again, with a new idempotency key. Check first that its service acts again: one that goes by the order number does not", s.Name)
+	case c == history.Drop:
+		return fmt.Sprintf("Drop %q. Choose this if it has answered the old result, like an approval. Its sender must send it again", s.Name)
+	case c == history.Deliver:
+		return fmt.Sprintf("Deliver %q again. Choose this only if it holds whatever the new result is", s.Name)
 	case s.Kind == history.StepReply:
 		return fmt.Sprintf("Continue whatever the code replies to %q. Its caller does not hear of that, so tell them if the difference matters", s.Name)
 	case s.Reason == history.ReasonOtherInput:
@@ -125,51 +129,18 @@ func decisionText(c history.Choice, s history.PlannedStep) string {
 	return fmt.Sprintf("Continue without %q. Its effect is not undone, and it runs again if the code calls it with another input", s.Name)
 }
 
-// ObjectionText says why a rewind is refused, as a part of a sentence.
+// ObjectionText says for people what an objection means, and what to do about it. It names no flag and no button.
 func ObjectionText(o history.Objection) string { return cmp.Or(objections[o], string(o)) }
 
 var objections = map[history.Objection]string{
-	history.ObjectionUndone:      "the undone steps must be redone or kept",
-	history.ObjectionKeepOnly:    "steps that may have been undone cannot be redone",
-	history.ObjectionAtMostOnce:  "a step that must run at most once may have acted",
-	history.ObjectionUnanswered:  "an entity has not answered a call, and may still carry it out",
-	history.ObjectionTakenID:     "a sub-orchestration would get the outcome of another run that has its ID",
-	history.ObjectionChildGone:   "a purged sub-orchestration would start from the beginning",
-	history.ObjectionCanceled:    "a run that was canceled would forget that, and do the rest of its work",
-	history.ObjectionInterrupted: "the run was ended before it went on from its last rewind",
-	history.ObjectionStreams:     "streams would get some of their items again",
-	history.ObjectionParent:      "an orchestration above it may have replaced it, or still may",
-	history.ObjectionNoResult:    "a step has no result to keep, and would run again",
-	history.ObjectionLock:        "the run has failed in a critical section",
-	history.ObjectionTooLarge:    "the history is too large",
-	history.ObjectionDisplaced:   "a newer run has taken its place in its queue",
-	history.ObjectionOverlap:     "another run of its schedule has not ended",
-	history.ObjectionLaterRun:    "another run of its schedule has completed since, and may have done its work",
-	history.ObjectionFrom:        "the chosen point is no single failed step or expired wait",
-}
-
-// ObjectionSentences is [ObjectionText] as a sentence, with what to do about it.
-func ObjectionSentences(o history.Objection) string {
-	text := ObjectionText(o)
-	return strings.TrimSpace(strings.ToUpper(text[:min(len(text), 1)]) + text[min(len(text), 1):] + ". " + remedies[o])
-}
-
-var remedies = map[history.Objection]string{
-	history.ObjectionUndone:      "A saga has undone them. Choose whether to redo or to keep them.",
-	history.ObjectionKeepOnly:    "Restore their effects by hand, and keep them.",
-	history.ObjectionAtMostOnce:  "Ask its service before you allow repeats.",
-	history.ObjectionUnanswered:  "Wait for that, or take the operation back before you allow repeats.",
-	history.ObjectionTakenID:     "The input of that run may differ.",
-	history.ObjectionChildGone:   "It would repeat all that it has done.",
-	history.ObjectionCanceled:    "Allow repeats only if you want that.",
-	history.ObjectionInterrupted: "So a step might act twice.",
-	history.ObjectionParent:      "Look at that one first.",
-	history.ObjectionNoResult:    "Keep its failure instead.",
-	history.ObjectionLock:        "Its entities may have changed since.",
-	history.ObjectionTooLarge:    "The dry run of its own rewind names the limit.",
-	history.ObjectionOverlap:     "Try again when it has.",
-	history.ObjectionLaterRun:    "Check that before you allow repeats. If this run uses the last result, restart it instead.",
-	history.ObjectionFrom:        "The run cannot go back to the chosen step.",
+	history.ObjectionRepeats:    "Work may be done twice. Check that before you allow repeats.",
+	history.ObjectionUndone:     "The undone steps must be redone or kept.",
+	history.ObjectionDecision:   "Steps or messages need your decision.",
+	history.ObjectionParent:     "An orchestration above it has used its outcome, or still may. Look at that one first.",
+	history.ObjectionFrom:       "It needs a single step to go back to.",
+	history.ObjectionOverlap:    "Another run of its schedule has not ended. Try again when it has.",
+	history.ObjectionDisplaced:  "A newer run has taken its place in its queue.",
+	history.ObjectionImpossible: "No choice overcomes that.",
 }
 
 // UndoneText says what a choice does to the steps that a saga has undone.
@@ -181,26 +152,6 @@ func UndoneText(u history.Undone) string {
 		return "These steps do not run again. Restore their effects by hand first."
 	}
 	return "Choose whether to redo or to keep these steps."
-}
-
-// Choices returns what an operator has chosen for a rewind or a fork, for the audit log and the history.
-func Choices(undone history.Undone, g *history.Guard) string {
-	var words []string
-	if undone.Choice() != "" {
-		words = append(words, fmt.Sprintf("undone=%s", undone.Choice()))
-	}
-	if undone.AllowsRepeats() {
-		words = append(words, "allow-repeats")
-	}
-	if g != nil {
-		if g.From != "" {
-			words = append(words, fmt.Sprintf("from=%q", g.From))
-		}
-		for _, d := range g.Decisions {
-			words = append(words, fmt.Sprintf("%s=%q", d.Choice, d.Step))
-		}
-	}
-	return strings.Join(words, " ")
 }
 
 // UncancelsText warns of a rewind whose plan has [history.Plan].Uncancels.

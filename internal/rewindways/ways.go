@@ -30,6 +30,11 @@ func FailsAgain(p *history.Plan) bool {
 	return p != nil && (p.Point == history.PointOwnError || p.Point == history.PointTimeout)
 }
 
+// OnlyRepeats reports whether the permission to repeat work would overrule all objections of a refused plan.
+func OnlyRepeats(p *history.Plan) bool {
+	return slices.Equal(p.Objections, []history.Objection{history.ObjectionRepeats})
+}
+
 // MayPark reports whether a step of an accepted plan may need a decision.
 func MayPark(p *history.Plan) bool {
 	return slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Fate == history.FateDecide })
@@ -47,6 +52,13 @@ func Above(p *history.Plan) *history.PlannedStep {
 	return &p.Steps[i]
 }
 
+// SagaElsewhere reports whether the rewind of a run is refused for steps that another run has undone, and none of its
+// ways redoes them.
+func SagaElsewhere(id history.InstanceID, p history.Preview, ways []Way) bool {
+	redoes := func(w Way) bool { return w.Change.Undone.Choice() == history.RedoUndone }
+	return len(p.Undone) > 0 && p.Undone[0].Instance != id && p.Plan.Has(history.ObjectionUndone) && !slices.ContainsFunc(ways, redoes)
+}
+
 // KeptFailed returns the children that stay failed in the plan of a rewind. p may be nil.
 func KeptFailed(p *history.Plan) (ids []history.InstanceID) {
 	if p == nil || !p.Guarded {
@@ -60,7 +72,8 @@ func KeptFailed(p *history.Plan) (ids []history.InstanceID) {
 	return ids
 }
 
-// Accepted returns w if its preview p accepts it. Otherwise it returns the accepted rewinds that add choices to w.
+// Accepted returns w if its preview p accepts it. Otherwise it returns the accepted rewinds that add choices to w, or
+// one for each decision that the plan needs. These have no Plan: there are too many ways to combine them.
 func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	if w.Plan = p.Plan; !Refused(p) {
 		if p.Plan != nil && p.Plan.Uncancels {
@@ -71,7 +84,11 @@ func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	if p.Plan == nil || len(p.Plan.Objections) == 0 {
 		return nil, nil
 	}
-	return Check(w.answers(p.Plan), try)
+	if others := w.answers(p.Plan); len(others) > 0 || !slices.Contains(p.Plan.Objections, history.ObjectionDecision) {
+		return Check(others, try)
+	}
+	w.Plan = nil
+	return w.Decisions(p.Plan), nil
 }
 
 // Others returns what to offer instead of w, whose preview is p: the ways that overcome a refusal, or that go further
@@ -115,24 +132,36 @@ func (w Way) answers(p *history.Plan) (all []Way) {
 		}
 		return next
 	}
-	keep := undone(history.KeepUndone, "Keep the results of the undone steps, but only after you have restored their effects by hand")
-	switch has := func(o history.Objection) bool { return slices.Contains(p.Objections, o) }; {
-	case has(history.ObjectionKeepOnly) && choice.Choice() != history.KeepUndone:
-		return []Way{keep.with("Otherwise start a new orchestration, whose steps have new keys")}
+	keep := undone(history.KeepUndone, "Keep the results of the undone steps, but only after you have restored their effects by hand. "+
+		"Otherwise start a new orchestration, whose steps have new keys")
+	switch has := p.Has; {
+	case has(history.ObjectionUndone) && choice.Choice() == history.RedoUndone:
+		return []Way{keep}
 	case has(history.ObjectionUndone) && choice.Choice() == "":
 		return []Way{undone(history.RedoUndone, "Run the undone steps again, with new idempotency keys. For example, a refunded payment is charged again"), keep}
 	case len(w.confirmedRedos(p)) > 0:
 		w.Change.Guard = w.Change.Guard.With(w.confirmedRedos(p)...)
 		return []Way{w.with("Check first that the service acts again, although it may not get the new key. One that goes by the order number does nothing"), keep}
+	case has(history.ObjectionDecision):
+		return nil
 	case above != nil && !w.Change.Guard.Has(history.RunAgain, above.Name):
 		w.Change.Guard = w.Change.Guard.With(history.Decision{Choice: history.RunAgain, Step: above.Name})
 		return []Way{w.with(AloneText)}
-	case choice.AllowsRepeats() || slices.ContainsFunc(p.Objections, func(o history.Objection) bool { return !o.Overrulable() }):
+	case choice.AllowsRepeats() || !OnlyRepeats(p):
 		return nil
 	}
 	all = w.keepingFailures(p)
-	for _, o := range p.Objections {
-		w = w.with(risks[o])
+	texts := len(w.Texts)
+	for _, s := range p.Steps {
+		if risk := risks[s.Reason]; risk != "" {
+			w = w.with(risk)
+		}
+	}
+	if p.Uncancels {
+		w = w.with(UncancelsText)
+	}
+	if len(w.Texts) == texts {
+		w = w.with(otherRisk)
 	}
 	w.Change.Undone = choice.AllowRepeats()
 	return slices.Insert(all, 0, w)
@@ -201,7 +230,7 @@ const maxFroms = 2
 // Froms returns ways back to the last failed steps and expired waits of a run. They need a [Check].
 func (w Way) Froms(id history.InstanceID, p *history.Plan) (all []Way) {
 	for _, s := range slices.Backward(p.Steps) {
-		if s.Instance != id || !s.MayBeFrom || len(all) == maxFroms {
+		if s.Instance != id || !s.MayBeFrom || s.Before == history.WasCompleted || s.Before == history.WasUndone || len(all) == maxFroms {
 			continue
 		}
 		if p.Point == history.PointTimeout && p.From != nil && s.Number != *p.From {
@@ -209,7 +238,7 @@ func (w Way) Froms(id history.InstanceID, p *history.Plan) (all []Way) {
 		}
 		next := w.with(fromText(s))
 		next.Change.Guard = w.Change.Guard.With()
-		next.Change.Guard.From = strconv.Itoa(int(s.Number))
+		next.Change.Guard.From, next.Change.Guard.Pick = strconv.Itoa(int(s.Number)), ""
 		all = append(all, next)
 	}
 	return all
@@ -218,13 +247,15 @@ func (w Way) Froms(id history.InstanceID, p *history.Plan) (all []Way) {
 // maxDecisions bounds the decisions that are offered. The plan has all.
 const maxDecisions = 12
 
+var safestFirst = []history.Choice{history.KeepFailure, history.KeepResult, history.Drop, history.Deliver, history.RunAgain, history.Redo, history.Ignore}
+
 // Decisions returns a way for each decision that would change a plan in which some step needs one.
 func (w Way) Decisions(p *history.Plan) (all []Way) {
-	if p.Stage != history.PlanParked && !MayPark(p) {
+	if p.Stage != history.PlanParked && !MayPark(p) && !slices.Contains(p.Objections, history.ObjectionDecision) {
 		return nil
 	}
 	offered := w.Change.Guard
-	for _, choice := range []history.Choice{history.KeepFailure, history.KeepResult, history.RunAgain, history.Ignore} { // the safe ones first
+	for _, choice := range safestFirst {
 		for _, s := range p.Steps {
 			if !slices.Contains(s.Choices, choice) || offered.Has(choice, s.Name) || offered.Chooses(choice, s.Number, s.Name) || len(all) == maxDecisions {
 				continue
@@ -232,7 +263,7 @@ func (w Way) Decisions(p *history.Plan) (all []Way) {
 			d, next := history.Decision{Choice: choice, Step: s.Name}, w.with(decisionText(choice, s))
 			if choice == history.Ignore {
 				next = next.with(ReleasedText(p, s.Name))
-			} else if choice != history.KeepResult && sharesName(p, s) {
+			} else if (choice == history.KeepFailure || choice == history.RunAgain) && sharesName(p, s) {
 				next = next.with("Several failed steps have that name. To decide for one, give its number instead, in a rewind of its own orchestration")
 			}
 			offered, next.Change.Guard = offered.With(d), w.Change.Guard.With(d)
@@ -265,26 +296,4 @@ func (w Way) with(text string) Way {
 		w.Texts = append(slices.Clip(w.Texts), text)
 	}
 	return w
-}
-
-// Flags returns the flags of "reprise rewind" for a change.
-func Flags(c history.Change) (words []string) {
-	add := func(name, value string) {
-		if strings.HasPrefix(value, "-") { // it must not look like a flag, or like their end
-			words = append(words, "--"+name+"="+value)
-		} else if value != "" {
-			words = append(words, "--"+name, value)
-		}
-	}
-	if g := c.Guard; g != nil {
-		add("from", g.From)
-		for _, d := range g.Decisions {
-			add(string(d.Choice), d.Step)
-		}
-	}
-	if add("undone", string(c.Undone.Choice())); c.Undone.AllowsRepeats() {
-		words = append(words, "--allow-repeats")
-	}
-	add("reason", c.Reason)
-	return words
 }

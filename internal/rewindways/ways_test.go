@@ -35,7 +35,7 @@ func TestWaysKeepTheFailureOfAStepThatHasActed(t *testing.T) {
 		"[--keep-failure 4 --keep-failure 7]": {once("run", 4), child, once("child", 1), once("child", 2)},
 		"[--keep-failure pay]":                {once("child", 1)},
 	} {
-		refused := history.Preview{Refusal: "once", Plan: &history.Plan{Guarded: true, Steps: steps, Objections: []history.Objection{history.ObjectionAtMostOnce}}}
+		refused := history.Preview{Refusal: "once", Plan: &history.Plan{Guarded: true, Steps: steps, Objections: []history.Objection{history.ObjectionRepeats}}}
 		ways, err := Way{Run: "run"}.Accepted(refused, func(history.Change) (history.Preview, error) {
 			return history.Preview{Plan: &history.Plan{Guarded: true}}, nil
 		})

@@ -43,7 +43,7 @@ func (l *Leader) Forecast(ctx context.Context, req api.ForecastRequest) (f api.F
 		case history.Rewind:
 			err := rd.forecastRewind(ctx, s, addr, rec, req, &f)
 			if f.Obstacle != "" && f.Rewind.Plan == nil { // there is no room to read the history
-				f.Rewind.Plan = &history.Plan{Stage: history.PlanProposed, Objections: []history.Objection{history.ObjectionTooLarge}}
+				f.Rewind.Plan = &history.Plan{Stage: history.PlanProposed, Objections: []history.Objection{history.ObjectionImpossible}}
 			}
 			return err
 		}

@@ -81,7 +81,7 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 		n.WithParent++
 		return nil
 	}
-	n.add(p, n.guard)
+	n.add(id, p, n.guard)
 	if p.Plan != nil && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p) {
 		for _, child := range rewindways.KeptFailed(p.Plan) {
 			n.kept[child] = true

@@ -2,6 +2,7 @@ package bulkrewind
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/reprise-run/reprise/api"
@@ -15,18 +16,27 @@ type sum struct {
 	plans int64
 }
 
-func (n *sum) add(preview history.Preview, g *history.Guard) {
+func (n *sum) add(id history.InstanceID, preview history.Preview, g *history.Guard) {
+	p := preview.Plan
+	switch {
+	case p != nil && p.Point == history.PointMissing:
+		n.Missing++
+		return
+	case !rewindways.Refused(preview), p != nil && slices.Equal(p.Objections, []history.Objection{history.ObjectionOverlap}):
+		if n.Accepted++; p != nil && p.Stops {
+			n.Stops++
+		}
+	}
 	if len(preview.Undone) > 0 {
 		if n.Undone++; rewindways.Refused(preview) {
 			n.Refused++
 		}
 	}
-	p := preview.Plan
 	if p == nil {
 		return
 	}
 	if n.plans++; n.plans == 1 {
-		n.Unused, n.Objections = slices.Clone(p.Unused), make(map[history.Objection]int64)
+		n.Unused, n.Objections, n.Examples = slices.Clone(p.Unused), make(map[history.Objection]int64), make(map[history.Objection]string)
 	}
 	n.Unused = slices.DeleteFunc(n.Unused, func(d history.Decision) bool { return !slices.Contains(p.Unused, d) })
 	n.Parked = n.Parked || p.Stage == history.PlanParked
@@ -34,14 +44,16 @@ func (n *sum) add(preview history.Preview, g *history.Guard) {
 		n.Uncancels++
 	}
 	for _, code := range p.Objections {
-		n.Objections[code]++
+		if n.Objections[code]++; n.Objections[code] == 1 {
+			n.Examples[code] = fmt.Sprintf("%s: %s", id, cmp.Or(preview.ShortRefusal, preview.Refusal))
+		}
 	}
 	undecided := func(s history.PlannedStep) bool { // the plan of a parked run is from before the decisions
 		return s.Fate == history.FateDecide && !slices.ContainsFunc(s.Choices, func(c history.Choice) bool { return g.Chooses(c, s.Number, s.Name) })
 	}
 	switch {
 	case len(p.Objections) > 0:
-		if n.Objected++; !slices.ContainsFunc(p.Objections, func(o history.Objection) bool { return !o.Overrulable() }) {
+		if n.Objected++; rewindways.OnlyRepeats(p) {
 			n.NeedRepeats++
 		}
 	case slices.ContainsFunc(p.Steps, undecided):
@@ -75,7 +87,7 @@ func (n *sum) addStep(s history.PlannedStep) {
 
 // orderSteps sorts the groups, and drops those for which there is no room.
 func (n *sum) orderSteps() {
-	fates := []history.StepFate{history.FateDecide, history.FateRun, history.FateKeep}
+	fates := []history.StepFate{history.FateDecide, history.FateRun, history.FateDrop, history.FateKeep}
 	slices.SortStableFunc(n.Steps, func(a, b api.StepGroup) int {
 		return cmp.Or(slices.Index(fates, a.Fate)-slices.Index(fates, b.Fate), cmp.Compare(b.Count, a.Count))
 	})

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -49,12 +50,18 @@ func Describe(in api.Instance) (api.Job, error) {
 		Status: in.Status, Created: in.Created.UTC(), Completed: in.Completed.UTC(),
 		Matched: s.Job.Matched, Done: p.Done, Below: p.Below, Skipped: p.Skipped, Failed: p.Failed, Failures: p.Failures, Plans: p.Plans,
 	}
+	for _, plan := range j.Plans {
+		plan.UpdateObjections()
+	}
 	j.WithoutChildren = actions.Of(j.Action).Family && !j.Recursive
 	if in.Status == history.Completed { // those that the job has not found any more are not in its lists
 		j.Skipped = max(j.Skipped, j.Matched-j.Done-j.Failed)
 	}
+	if in.Status == history.Completed && j.Failed > 0 {
+		j.Status = history.Failed
+	}
 	if in.Failure != nil {
-		j.Error = in.Failure.Message
+		j.Error = cmp.Or(in.Failure.Message, in.Status.String())
 	}
 	return j, nil
 }

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"encoding/json"
+	"fmt"
 	"testing"
 	"time"
 
@@ -25,7 +26,18 @@ func TestDescribe(t *testing.T) {
 		t.Errorf("while it runs: %+v, %v", v, err)
 	}
 	in.Status, in.CustomStatus, in.Output = history.Completed, nil, progress
-	if v, err := Describe(in); err != nil || v.Skipped != 3 || v.Done != 6 {
+	if v, err := Describe(in); err != nil || v.Skipped != 3 || v.Done != 6 || v.Status != history.Failed || v.EndedEarly() {
 		t.Errorf("at its end: %+v, %v", v, err)
+	}
+}
+
+func TestAStoredJobShowsTheObjectionsOfThisRelease(t *testing.T) {
+	const stored = `{"Failed": 1, "Plans": {"a": {"objections": ["at-most-once", "canceled", "keep-only", "lock", "parent"]}}}`
+	v, err := Describe(api.Instance{Input: []byte("{}"), Status: history.Completed, Output: []byte(stored)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(v.Plans["a"].Objections); got != "[repeats undone impossible parent]" {
+		t.Error(got)
 	}
 }

@@ -204,13 +204,14 @@ func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *histo
 	episodes, err := point.Episodes(req.Undone)
 	if err != nil { // the flag for this objection would also overrule that of a schedule, so name both
 		again, unread := rp.flow.ScheduledRuns().Check(ctx, in, req.As, !req.Undone.AllowsRepeats())
-		if again.Objection == history.ObjectionLaterRun {
-			plan.Objections, err = append(plan.Objections, again.Objection), fmt.Errorf("%w; also, %s", err, again.Refusal)
+		if again.Objection == history.ObjectionRepeats {
+			plan.Object(again.Objection)
+			err = fmt.Errorf("%w; also, %s", err, again.Refusal)
 		}
 		return 0, cmp.Or(unread, err)
 	}
 	if unchecked && point.MayLackNotes() {
-		plan.Objections = []history.Objection{history.ObjectionKeepOnly}
+		plan.Objections = []history.Objection{history.ObjectionUndone}
 		return 0, fmt.Errorf("%w: %s", api.ErrNotForkable, preview.NoNotes)
 	}
 	last := ends[episodes-1]

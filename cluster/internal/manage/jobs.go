@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -67,6 +68,10 @@ func (rp *Repairs) prepareJob(ctx context.Context, r *JobRequest) (matched int64
 	}
 	if err := rp.checkRewindOptions(ctx, r.Change.Undone, r.Change.Guard); err != nil {
 		return 0, err
+	}
+	isNew := r.Change.Action == history.Rewind && !r.Change.OnlyDecides(r.Filter) && !slices.Equal(r.Filter.Status, []history.Status{history.Failed})
+	if isNew && rp.layouts.FormatLevel() < history.RerunLevel {
+		return 0, fmt.Errorf("%w before a job can rewind orchestrations that have not failed; select the failed ones by their status", local.ErrNeedsUpgrade)
 	}
 	r.Change.Activity = ""
 	if actions.Of(r.Change.Action).Activities {
@@ -175,7 +180,7 @@ const changeTimeout = 30 * time.Second
 
 // bulkRewind describes a job of rewinds, so that it can leave children to the rewinds of their parents.
 func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRewind {
-	return family.BulkRewind{ID: id, Filter: j.Filter, Reaches: func(ctx context.Context, ref api.InstanceRef) ([]history.InstanceID, error) {
+	return family.BulkRewind{ID: id, Filter: j.Filter, AnyStatus: j.Change.HasPoint(), Reaches: func(ctx context.Context, ref api.InstanceRef) ([]history.InstanceID, error) {
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
 		plan, err := r.repairs.planRewind(ctx, ref, j.Change.Undone, withGuard(j.Change).Guard)
@@ -186,8 +191,12 @@ func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRew
 	}}
 }
 
-// refusedRewind returns [jobs.ErrSkipped] instead of a refusal if the instance needs no rewind of its own any more.
+// refusedRewind returns [jobs.ErrSkipped] instead of a refusal if the instance lacks the step, or needs no rewind of
+// its own any more.
 func (r *JobRunner) refusedRewind(ctx context.Context, c history.Change, ref api.InstanceRef, refusal error) error {
+	if refused, ok := errors.AsType[*preview.RefusedError](refusal); ok && refused.Plan.Point == history.PointMissing {
+		return jobs.ErrSkipped
+	}
 	in, err := r.repairs.runs.Status(ctx, api.StatusRequest{Instance: ref})
 	if err != nil {
 		return err
@@ -195,7 +204,7 @@ func (r *JobRunner) refusedRewind(ctx context.Context, c history.Change, ref api
 	if !preview.Fits(c, api.Forecast{Instance: in}) {
 		return jobs.ErrSkipped
 	}
-	follows, err := r.repairs.trees.ParentWentFirst(ctx, in)
+	follows, err := r.repairs.trees.ParentWentFirst(ctx, in, c.HasPoint())
 	if follows {
 		return jobs.ErrSkipped
 	}

@@ -78,7 +78,7 @@ const defaultPlans = 1000
 // previewJob says what [Repairs.StartJob] would do.
 func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64) (p api.JobPreview, err error) {
 	if p.Matched, err = rp.prepareJob(ctx, &r); errors.Is(err, ErrUnconfirmed) {
-		p.Refusal = preview.Sentences(err.Error())
+		p.Refusal, err = preview.Sentences(err.Error()), nil
 	} else if err != nil {
 		return p, err
 	}
@@ -89,9 +89,11 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 		plans, err := bulkrewind.Count(ctx, matching, func(ctx context.Context, id history.InstanceID) (history.Preview, error) {
 			return rp.Preview(ctx, api.InstanceRef{Hub: r.Hub, ID: id}, r.Change)
 		}, r.Change.Guard, maxPlans)
-		if p.Rewinds = &plans; err != nil {
+		if err != nil {
 			return p, err
 		}
+		p.Rewinds, p.Skipped = &plans, plans.Missing
+		p.Refusal = cmp.Or(p.Refusal, preview.NoneAccepted(p))
 	case history.LetFail:
 		p.Skipped, err = countIf(matching, func(in *api.Instance) bool { return !slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) })
 	case history.Purge:
@@ -114,7 +116,7 @@ func (rp *Repairs) jobConsequences(ctx context.Context, r JobRequest, p api.JobP
 	var counts api.InstanceCounts
 	var err error
 	switch {
-	case r.Change.Action == history.Rewind && !r.Change.OnlyDecides(r.Filter) && p.Matched <= maxExplained:
+	case r.Change.Action == history.Rewind && !r.Change.OnlyDecides(r.Filter) && !r.Change.HasPoint() && p.Matched <= maxExplained:
 		q.By = history.GroupByFailure
 		counts, err = rp.runs.CountInstances(ctx, q)
 		facts.Failures = counts.Groups

@@ -160,7 +160,9 @@ func (rp *Repairs) preview(ctx context.Context, c history.Change, req api.Foreca
 
 // forecast asks the leader of an instance for the facts from which a preview is made.
 func (rp *Repairs) forecast(ctx context.Context, req api.ForecastRequest) (api.Forecast, error) {
-	return route.Forecast.Invoke(ctx, rp.router, req)
+	f, err := route.Forecast.Invoke(ctx, rp.router, req)
+	f.Rewind.Plan.UpdateObjections()
+	return f, err
 }
 
 // previewEntityLetFail says what [Repairs.LetFail] would do to an entity.

@@ -157,7 +157,7 @@ func TestARewindDoesNotTakeAnotherRunForItsChild(t *testing.T) {
 		get(c.Wait(t.Context(), "a"))(t)
 		get(c.Purge(t.Context(), "a"))(t)
 		h := run(t, c, order, "a", "new")
-		expect(t, "while it runs", previewOf(t, c, "").Plan.Objections, "[taken-id]")
+		expect(t, "while it runs", previewOf(t, c, "").Plan.Objections, "[repeats]")
 		get(c.Wait(t.Context(), "b"))(t)
 		if err := c.RewindWith(t.Context(), "a", client.RewindOptions{}); !errors.Is(err, client.ErrRefused) {
 			t.Fatalf("the rewind: %v; it has shipped %q", err, get(h.Result(t.Context()))(t))
@@ -194,7 +194,7 @@ func TestATakenIDHidesNoObjectionOfItsRun(t *testing.T) {
 		run(t, c, order, "a", none{})
 		get(c.Wait(t.Context(), "b"))(t)
 		p := previewOf(t, c, "")
-		expect(t, "objections", p.Plan.Objections, "[taken-id at-most-once]")
+		expect(t, "objections", p.Plan.Objections, "[repeats]")
 		if !strings.Contains(p.Refusal, "charge") {
 			t.Errorf("the refusal does not name the payment: %s", p.Refusal)
 		}

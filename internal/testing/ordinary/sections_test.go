@@ -117,8 +117,8 @@ func TestUndoWaitsForTheSectionOfAnotherCoroutine(t *testing.T) {
 
 func TestRewindFinishesNoSectionWithOldAnswers(t *testing.T) {
 	for name, c := range map[string]struct{ before, inside, after, objections string }{
-		"it fails inside":      {"mail:1", "ship:1!", "mail:2", "[lock]"},
-		"it fails before, too": {"mail:1!", "ship:1!", "mail:2", "[lock]"},
+		"it fails inside":      {"mail:1", "ship:1!", "mail:2", "[impossible]"},
+		"it fails before, too": {"mail:1!", "ship:1!", "mail:2", "[impossible]"},
 		"it fails only before": {"mail:1!", "ship:1", "mail:2", "[]"},
 		"it fails afterwards":  {"mail:1", "ship:1", "mail:2!", "[]"},
 	} {
@@ -183,7 +183,7 @@ func TestRewindRedoesNoStepOnAnOldAnswer(t *testing.T) {
 		run(t, c, order, "a", none{})
 		get(c.Wait(t.Context(), "a"))(t)
 		redo := client.Change{Action: history.Rewind, Undone: history.RedoUndone}
-		expect(t, "objections", get(c.Preview(t.Context(), "a", redo))(t).Plan.Objections, "[lock]")
+		expect(t, "objections", get(c.Preview(t.Context(), "a", redo))(t).Plan.Objections, "[impossible]")
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // Tally counts what has become of rewinds. Each counts as one of the first three constants. Objections and
@@ -30,9 +31,9 @@ type operator struct {
 	tally Tally
 	parks []park
 	// made has the decisions since the last rewind; nil before the first.
-	made       map[reprise.InstanceID][]history.Decision
-	hasParked  bool                // since the last rewind
-	objections []history.Objection // to the last rewind, if it was refused
+	made      map[reprise.InstanceID][]history.Decision
+	hasParked bool     // since the last rewind
+	repeats   []string // the reasons for which the last rewind was refused, if only repeats speak against it
 }
 
 // park is what a run that needs a decision has told the operator.
@@ -48,7 +49,7 @@ var choices = map[Feature]history.Undone{RewindRedo: history.RedoUndone, RewindF
 // rewind reads the plan, and rewinds a run.
 func (o *order) rewind(id reprise.InstanceID, r Repair, undone history.Undone) error {
 	opts := client.RewindOptions{Reason: "repaired", Undone: undone}
-	o.objections = nil
+	o.repeats = nil
 	plan, err := o.plan(id, opts)
 	if err != nil {
 		return err
@@ -76,19 +77,24 @@ func (o *order) rewind(id reprise.InstanceID, r Repair, undone history.Undone) e
 		o.tally[ranOn]++
 	} else if errors.Is(err, client.ErrRefused) {
 		o.tally[turnedDown]++
-		o.objections = plan.Objections
+		if rewindways.OnlyRepeats(&plan) {
+			o.repeats = strings.Split(err.Error(), "; besides, ")
+		}
 		for _, objection := range plan.Objections {
 			o.tally[string(objection)]++
+		}
+		if slices.ContainsFunc(plan.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonUnanswered }) {
+			o.tally[string(history.ReasonUnanswered)]++
 		}
 	}
 	return err
 }
 
-// overrules reports whether the operator allows repeats after a refusal. Behind other objections, the judge could not
+// overrules reports whether the operator allows repeats after a refusal. Behind other reasons, the judge could not
 // tell the effects that the operator has accepted from wrong ones.
 func (o *order) overrules() bool {
-	return slices.Contains(o.with, Overrules) && len(o.objections) > 0 && !slices.ContainsFunc(o.objections, func(c history.Objection) bool {
-		return c != history.ObjectionAtMostOnce && c != history.ObjectionCanceled
+	return slices.Contains(o.with, Overrules) && len(o.repeats) > 0 && !slices.ContainsFunc(o.repeats, func(reason string) bool {
+		return !strings.Contains(reason, "at most once") && !strings.Contains(reason, "was canceled")
 	})
 }
 

@@ -76,7 +76,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 // objectionTo says why the rewind is refused because of a step, or returns "". undone is set if the code forgets its undo.
 func (w *Plan) objectionTo(s step, undone bool, all []history.Objection) history.StepReason {
 	switch {
-	case undone && (slices.Contains(all, history.ObjectionUndone) || slices.Contains(all, history.ObjectionKeepOnly)):
+	case undone && slices.Contains(all, history.ObjectionUndone):
 		return history.ReasonUndone
 	case w.Choice.AllowsRepeats():
 	case slices.ContainsFunc(s, w.isUnrepeatable):

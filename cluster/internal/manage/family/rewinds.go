@@ -16,6 +16,8 @@ import (
 type BulkRewind struct {
 	ID     history.InstanceID
 	Filter history.Filter
+	// AnyStatus is set if the job names a step, and so also reaches instances that have not failed.
+	AnyStatus bool
 	// Reaches returns the instances that are rewound with this one, or that its guarded plan keeps failed; none if its rewind is refused.
 	Reaches func(context.Context, api.InstanceRef) ([]history.InstanceID, error)
 }
@@ -28,7 +30,7 @@ func (ts *Trees) LeaveToParents(ctx context.Context, job BulkRewind, page []*api
 		read[in.Ref.ID] = in
 	}
 	for _, child := range page {
-		reached, err := ts.anyAbove(ctx, child, read, func(above, _ *api.Instance) (bool, error) {
+		reached, err := ts.anyAbove(ctx, child, job.AnyStatus, read, func(above, _ *api.Instance) (bool, error) {
 			ids, err := ts.reachedFrom(ctx, job, above, slices.Contains(page, above))
 			return slices.Contains(ids, child.Ref.ID), err
 		})
@@ -44,16 +46,16 @@ func (ts *Trees) LeaveToParents(ctx context.Context, job BulkRewind, page []*api
 
 // ParentWentFirst reports whether an instance above a child was rewound, and comes before it in lists. These begin with
 // the newest, so that needs clocks that differ. A job may then meet the child before its rewound parent has asked for it.
-func (ts *Trees) ParentWentFirst(ctx context.Context, child api.Instance) (bool, error) {
-	return ts.anyAbove(ctx, &child, map[history.InstanceID]*api.Instance{}, func(above, below *api.Instance) (bool, error) {
+func (ts *Trees) ParentWentFirst(ctx context.Context, child api.Instance, anyStatus bool) (bool, error) {
+	return ts.anyAbove(ctx, &child, anyStatus, map[history.InstanceID]*api.Instance{}, func(above, below *api.Instance) (bool, error) {
 		return !above.Status.Ended() && above.Execution == history.RewoundExecution(below.Parent.Execution) && !above.Created.Before(child.Created), nil
 	})
 }
 
 // anyAbove tests the instances whose rewind could reach a child, the nearest first. read remembers them.
-func (ts *Trees) anyAbove(ctx context.Context, in *api.Instance, read map[history.InstanceID]*api.Instance, test func(above, below *api.Instance) (bool, error)) (bool, error) {
+func (ts *Trees) anyAbove(ctx context.Context, in *api.Instance, anyStatus bool, read map[history.InstanceID]*api.Instance, test func(above, below *api.Instance) (bool, error)) (bool, error) {
 	for range history.MaxDepth {
-		if in.Parent == nil || in.Parent.Instance.IsEntity() || !api.RewoundWithParent(in.Status) {
+		if in.Parent == nil || in.Parent.Instance.IsEntity() || !anyStatus && !api.RewoundWithParent(in.Status) {
 			break
 		}
 		id := in.Parent.Instance
@@ -75,7 +77,7 @@ func (ts *Trees) anyAbove(ctx context.Context, in *api.Instance, read map[histor
 // reachedFrom returns the instances that a job rewinds with this one. matches says that it is known to fit the filter.
 func (ts *Trees) reachedFrom(ctx context.Context, job BulkRewind, in *api.Instance, matches bool) (ids []history.InstanceID, err error) {
 	key := reachKey{job.ID, in.Ref.ID, in.Execution}
-	if ids, known := ts.reaches.get(key); known || in.Status != history.Failed {
+	if ids, known := ts.reaches.get(key); known || !slices.Contains(job.Filter.Status, in.Status) {
 		return ids, nil
 	}
 	if !matches {

@@ -12,14 +12,14 @@ import (
 // claims reports whether an instance still claims its steps after a rewind, so that another rewind gives it
 // decisions. Its status alone tells that only while it holds work back.
 func claims(f api.Forecast) bool {
-	return !f.Instance.Status.Ended() && (f.Rewind.Plan != nil || awaitedOf(f.Instance, history.WaitsForDecision) > 0)
+	return !f.Instance.Status.Ended() && (f.Rewind.Plan != nil && f.Rewind.Plan.Stage != history.PlanProposed || awaitedOf(f.Instance, history.WaitsForDecision) > 0)
 }
 
 // ofDecisions returns the preview of a rewind for an instance that [claims].
 func ofDecisions(f api.Forecast, g *history.Guard) history.Preview {
 	if f.Obstacle != "" {
 		if p := f.Rewind.Plan; p != nil && len(p.Objections) == 0 {
-			if p.Objections = []history.Objection{history.ObjectionTooLarge}; g.With().From != "" {
+			if p.Objections = []history.Objection{history.ObjectionImpossible}; g.With().From != "" {
 				p.Objections[0] = history.ObjectionFrom
 			}
 		}
@@ -42,6 +42,9 @@ var choiceEffects = map[history.Choice]string{
 	history.KeepFailure: "%s does not run again. The code gets its old failure.",
 	history.KeepResult:  "%s keeps its old result if it has one, even if the code asks with another input.",
 	history.Ignore:      "The run goes on whatever becomes of %s. That step acts a second time if its input changes.",
+	history.Redo:        "%s runs again with a new idempotency key, although it has succeeded.",
+	history.Deliver:     "The code gets %s again, although that may have answered the old result.",
+	history.Drop:        "The code does not get %s again. If it needs that message, send it once more.",
 }
 
 func (s *consequences) ofGuard(g *history.Guard, p *history.Plan) {

@@ -46,6 +46,17 @@ func Job(f JobFacts) []string {
 	return s
 }
 
+// NoneAccepted returns the refusal of a job whose plans show that it would change nothing, or "".
+func NoneAccepted(p api.JobPreview) string {
+	switch n := p.Rewinds; {
+	case p.Matched == 0 || n.Checked < p.Matched || n.Accepted > 0:
+		return ""
+	case n.Missing == n.Checked:
+		return "Nothing would change, because none of them has that step."
+	}
+	return "Nothing would change, because each one would be refused or skipped."
+}
+
 func (s *consequences) addIf(wanted bool, format string, args ...any) {
 	if wanted {
 		s.add(format, args...)
@@ -67,14 +78,15 @@ func (s *consequences) ofRewinds(f JobFacts) {
 	n, partly := f.Rewinds, f.Matched > f.Rewinds.Checked
 	s.addIf(partly, "The numbers below are those of the newest %d.", n.Checked)
 	s.ofGuard(f.Change.Guard, n.Plan())
+	s.addIf(n.Missing > 0, "%d of them would be skipped, because they have no such step.", n.Missing)
+	s.addIf(n.Stops > 0, "%d of them have not ended, and would be stopped first. Their running steps count as unknown.", n.Stops)
 	s.addIf(n.WithParent > 0, "%d of them would be left to the rewinds of their parents. Check afterwards which are still failed.", n.WithParent)
 	s.addIf(n.Uncancels > 0, "%d of them would forget a cancellation, and do the rest of the work.", n.Uncancels)
 	s.addIf(n.MayPark > 0, "%d of them may need a decision.", n.MayPark)
 	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
-		s.addIf(o != history.ObjectionUndone, "%d of them would be refused. %s", n.Objections[o], rewindways.ObjectionSentences(o))
+		s.addIf(o != history.ObjectionUndone, "%d of them would be refused. %s", n.Objections[o], "For example, "+n.Examples[o])
 	}
-	s.addIf(n.NeedRepeats > n.Objections[history.ObjectionCanceled],
-		"In all, %d of them would be refused unless you allow repeats. The dry run of one names the steps that might act twice.", n.NeedRepeats)
+	s.addIf(n.NeedRepeats > 0, "In all, %d of them would be refused unless you allow repeats.", n.NeedRepeats)
 	s.addIf(n.Undone > 0 || partly && !f.Change.OnlyDecides(f.Filter), "A saga has undone steps in %d of them. The rewind is refused for %d of these. %s",
 		n.Undone, n.Refused, rewindways.UndoneText(f.Change.Undone))
 	s.addIf(f.Change.Undone.AllowsRepeats(), repeatsAllowed)

@@ -60,7 +60,7 @@ type RewindPlan struct {
 // only those that answer soon. A leader of the previous release needs a guard that is not nil.
 func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
 	if claims(root) {
-		return RewindPlan{Preview: withShortRefusal(ofDecisions(root, guard))}, nil
+		return RewindPlan{Preview: withShortRefusal(ofDecisions(root, guard), root.Obstacle)}, nil
 	}
 	t := rewoundTree{from: from, choice: choice, guard: guard}
 	req := api.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice, Guard: guard}
@@ -93,7 +93,7 @@ func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard
 	p := t.out
 	p.Plan = &t.plan.Plan
 	if p.Refusal != "" {
-		p.Preview = withShortRefusal(p.Preview)
+		p.Preview = withShortRefusal(p.Preview, p.Found.Refusal)
 		return p, nil
 	}
 	p.Consequences, p.RunsAgain, p.MoreRunAgain = t.consequences(root.Instance), t.sum.Reruns, t.sum.Activities-len(t.sum.Reruns)
@@ -117,39 +117,27 @@ type rewoundTree struct {
 	// These count children by what happens to them.
 	running, purged, refused int
 	firstRefusal             string
-	// named has the codes of the refusal's text if that advises to allow repeats. unnamed counts what it has left out.
-	named   []history.Objection
-	unnamed int
+	// repeats counts the objections that the permission to repeat work would overrule, if the refusal begins with one.
+	repeats int
 }
 
-// maxNamed is how many objections of one kind a refusal names.
-const maxNamed = 2
+// maxNamed is how many repeats a refusal names.
+const maxNamed = 5
 
 // refuse adds objections to the whole rewind. The text of the first is shown. If that advises to allow repeats, so are
 // those of the others that this would overrule.
 func (t *rewoundTree) refuse(text string, codes ...history.Objection) {
-	t.plan.object(codes...)
-	overruled := slices.DeleteFunc(slices.Clone(codes), func(o history.Objection) bool { return !o.Overrulable() })
-	switch {
-	case t.out.Refusal == "":
-		t.out.Refusal, t.out.Found.Refusal, t.named = Sentences(text), strings.TrimPrefix(text, notRewindable), overruled
-	case len(t.named) == 0 || len(overruled) == 0:
-	case slices.ContainsFunc(overruled, t.hasRoomFor):
-		t.named = append(t.named, overruled...)
+	t.plan.Object(codes...)
+	first, repeats := t.out.Refusal == "", slices.Contains(codes, history.ObjectionRepeats)
+	if first {
+		t.out.Refusal, t.out.Found.Refusal = Sentences(text), strings.TrimPrefix(text, notRewindable)
+	}
+	if !repeats || !first && t.repeats == 0 {
+		return
+	}
+	if t.repeats++; !first && t.repeats <= maxNamed {
 		t.extendRefusal("besides, " + strings.TrimPrefix(text, notRewindable))
-	default:
-		t.unnamed++
 	}
-}
-
-func (t *rewoundTree) hasRoomFor(code history.Objection) bool {
-	count := 0
-	for _, o := range t.named {
-		if o == code {
-			count++
-		}
-	}
-	return count < maxNamed
 }
 
 func (t *rewoundTree) extendRefusal(text string) {
@@ -161,9 +149,9 @@ func (t *rewoundTree) extendRefusal(text string) {
 func (t *rewoundTree) noteUnnamed() {
 	const advice = "; see first what would run, with --allow-repeats --dry-run"
 	switch {
-	case t.unnamed > 0:
-		t.extendRefusal(fmt.Sprintf("the flag also overrules %d more of its sub-orchestrations", t.unnamed) + advice)
-	case len(t.named) > 0 && t.sum.MoreChildren > 0:
+	case t.repeats > maxNamed:
+		t.extendRefusal(fmt.Sprintf("the flag also overrules %d more of its sub-orchestrations", t.repeats-maxNamed) + advice)
+	case t.repeats > 0 && t.sum.MoreChildren > 0:
 		t.extendRefusal("the flag also applies to sub-orchestrations that were not read" + advice)
 	}
 }
@@ -189,7 +177,7 @@ func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f ap
 		}
 		if len(above) > 0 {
 			t.out.Undone = above
-			t.refuse(fmt.Sprintf("it is a part of %q, %s", above[0].Instance, clause), history.ObjectionKeepOnly)
+			t.refuse(fmt.Sprintf("it is a part of %q, %s", above[0].Instance, clause), history.ObjectionUndone)
 		}
 		t.unchecked = t.unchecked || clause != ""
 	}
@@ -216,11 +204,12 @@ func (t *rewoundTree) checkKeptResults() {
 	for _, s := range t.plan.Steps {
 		completed[s.Name] = completed[s.Name] || s.Before == history.WasCompleted
 	}
-	for _, s := range t.plan.Steps {
+	for i, s := range t.plan.Steps {
 		repeats := s.Before == history.WasUnknown && s.Fate != history.FateKeep && s.Reason != history.ReasonUnclaimed
 		if repeats && !completed[s.Name] && t.guard.Has(history.KeepResult, s.Name) && !t.guard.Chooses(history.RunAgain, s.Number, s.Name) {
+			t.plan.Steps[i].Choices = []history.Choice{history.KeepFailure, history.RunAgain}
 			t.refuse(fmt.Sprintf("step %q has no result to keep, and would run again; to prevent that, add --keep-failure %s",
-				s.Name, shell.Join([]string{s.Name})), history.ObjectionNoResult)
+				s.Name, shell.Join([]string{s.Name})), history.ObjectionDecision)
 		}
 	}
 }
@@ -228,7 +217,7 @@ func (t *rewoundTree) checkKeptResults() {
 func (t *rewoundTree) askSchedule(ctx context.Context, in api.Instance) error {
 	r, err := t.from.Schedules.Check(ctx, in, in.Ref.ID, !t.choice.AllowsRepeats())
 	t.out.Reopening, t.out.Found.Scheduled = r, r.Scheduled != nil
-	if r.Objection == history.ObjectionLaterRun {
+	if r.Refusal != "" && r.Objection != history.ObjectionOverlap {
 		t.refuse(r.Refusal, r.Objection)
 	}
 	return err
@@ -279,7 +268,7 @@ func (t *rewoundTree) complete(ctx context.Context, req api.ForecastRequest, f *
 		if !known && f.Rewind.NeedsNotes && f.Obstacle == "" && len(f.Rewind.Undone) == 0 && t.choice.Choice() != history.KeepUndone {
 			f.Obstacle, f.Rewind.Undone = NoNotes, []history.UndoneStep{{Instance: req.Instance.ID, Step: UnknownSteps}}
 			if p := f.Rewind.Plan; p != nil {
-				p.Objections = append(p.Objections, history.ObjectionKeepOnly)
+				p.Object(history.ObjectionUndone)
 			}
 		}
 	}
@@ -306,7 +295,7 @@ func (t *rewoundTree) addChild(ctx context.Context, req api.ForecastRequest) err
 	case errors.Is(err, api.ErrNotFound) && req.Child.MustExist && !t.choice.AllowsRepeats():
 		t.plan.correct(id, history.FateDecide, history.ReasonChildGone)
 		t.refuse(fmt.Sprintf("its sub-orchestration %q does not exist, so it would start from the beginning, and repeat "+
-			"whatever it has done; add --allow-repeats if that does no harm", id), history.ObjectionChildGone)
+			"whatever it has done; add --allow-repeats if that does no harm", id), history.ObjectionRepeats)
 	case errors.Is(err, api.ErrNotFound):
 		t.purged++
 		t.plan.correct(id, history.FateRun, history.ReasonNewKey)
@@ -318,7 +307,7 @@ func (t *rewoundTree) addChild(ctx context.Context, req api.ForecastRequest) err
 	case req.Child.WasKeptOutBy(f.Instance.Parent) && !t.choice.AllowsRepeats():
 		t.plan.correct(id, history.FateDecide, history.ReasonTakenID)
 		t.refuse(fmt.Sprintf("its sub-orchestration %q was not started because another run has that ID, and it would get the outcome of that run, "+
-			"whose input may differ; add --allow-repeats if that run does the same work, or else purge that run first", id), history.ObjectionTakenID)
+			"whose input may differ; add --allow-repeats if that run does the same work, or else purge that run first", id), history.ObjectionRepeats)
 		if api.RewoundWithParent(f.Instance.Status) { // the same flag would overrule the objections of that run
 			return t.addFailedChild(ctx, req, f)
 		}
@@ -347,19 +336,20 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req api.ForecastReques
 	switch codes := objectionsOf(whole.Rewind); {
 	case err != nil:
 		return err
-	case whole.Obstacle != "" && (len(whole.Rewind.Undone) > 0 || displaced == "" && slices.ContainsFunc(codes, history.Objection.Overrulable)):
+	case whole.Obstacle != "" && (len(whole.Rewind.Undone) > 0 || displaced == "" && slices.Contains(codes, history.ObjectionRepeats)):
 		t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, strings.TrimPrefix(whole.Obstacle, notRewindable)), codes...)
 		f = whole
 	case t.choice.Choice() == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone):
-		t.refuse(fmt.Sprintf("an earlier release has undone steps of its sub-orchestration %q; rewind that one first", id), history.ObjectionKeepOnly)
+		t.refuse(fmt.Sprintf("an earlier release has undone steps of its sub-orchestration %q; rewind that one first", id), history.ObjectionUndone)
 	case displaced != "" || f.Obstacle != "":
 		t.events += f.Instance.HistoryEvents
 		t.addRefused(id, cmp.Or(displaced, f.Obstacle))
 		return nil
 	}
-	if f.Rewind.Uncancels && !req.Child.Canceled && !t.choice.AllowsRepeats() && !slices.Contains(objectionsOf(f.Rewind), history.ObjectionCanceled) {
+	if f.Rewind.Uncancels && !req.Child.Canceled && !t.choice.AllowsRepeats() {
+		t.plan.Uncancels = true
 		t.refuse(fmt.Sprintf("its sub-orchestration %q was canceled, and would forget that and do the rest of its work; "+
-			"leave it as it is with --keep-failure, or add --allow-repeats to take the cancellation back", id), history.ObjectionCanceled)
+			"leave it as it is with --keep-failure, or add --allow-repeats to take the cancellation back", id), history.ObjectionRepeats)
 	}
 	t.out.Reached = append(t.out.Reached, id)
 	t.plan.addChild(f.Rewind.Plan)

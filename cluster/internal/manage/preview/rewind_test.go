@@ -46,7 +46,7 @@ func TestWhatAChildMeansForThePlan(t *testing.T) {
 	with := func(codes ...history.Objection) api.Forecast {
 		return failed("child", history.Plan{Objections: codes})
 	}
-	displaced := with(history.ObjectionAtMostOnce)
+	displaced := with(history.ObjectionRepeats)
 	displaced.Rewind.QueueAge = 1
 	for name, c := range map[string]struct {
 		child api.Forecast
@@ -56,11 +56,11 @@ func TestWhatAChildMeansForThePlan(t *testing.T) {
 		"failed":       {with(), nil, "rewound [] [child]"},
 		"completed":    {api.Forecast{Instance: api.Instance{Status: history.Completed}}, nil, "result-kept [] []"},
 		"running":      {api.Forecast{}, nil, "awaited [] []"},
-		"purged":       {api.Forecast{}, api.ErrNotFound, "child-gone [child-gone] []"},
+		"purged":       {api.Forecast{}, api.ErrNotFound, "child-gone [repeats] []"},
 		"replaced":     {api.Forecast{}, api.ErrExists, "replaced [] []"},
-		"locked":       {with(history.ObjectionLock), nil, "stays-failed [] []"},
+		"locked":       {with(history.ObjectionImpossible), nil, "stays-failed [] []"},
 		"displaced":    {displaced, nil, "stays-failed [] []"},
-		"at most once": {with(history.ObjectionAtMostOnce), nil, "rewound [at-most-once] []"},
+		"at most once": {with(history.ObjectionRepeats), nil, "rewound [repeats] []"},
 	} {
 		p, err := Rewind(t.Context(), failed("root", history.Plan{}, "child"), "", nil, Source{
 			Forecast:     func(context.Context, api.ForecastRequest) (api.Forecast, error) { return c.child, c.err },
@@ -104,7 +104,7 @@ func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
 
 func TestRefusalOutlastsAChildThatDoesNotAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		root := failed("root", history.Plan{Objections: []history.Objection{history.ObjectionLock}}, "child")
+		root := failed("root", history.Plan{Objections: []history.Objection{history.ObjectionImpossible}}, "child")
 		p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(ctx context.Context, _ api.ForecastRequest) (api.Forecast, error) {
 			<-ctx.Done()
 			return api.Forecast{}, ctx.Err()
@@ -121,19 +121,16 @@ func TestRefusalNamesAllThatRepeatsWouldOverrule(t *testing.T) {
 		f.Obstacle = notRewindable + string(code) + " in " + string(id)
 		return f
 	}
-	root := objecting("root", history.ObjectionStreams, "a", "b", "c", "d", "e", "f", "g")
+	root := objecting("root", history.ObjectionRepeats, "a", "b", "c", "d", "e", "f", "g")
 	p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(_ context.Context, req api.ForecastRequest) (api.Forecast, error) {
-		if req.Instance.ID == "g" {
-			return objecting("g", history.ObjectionUnanswered), nil
-		}
-		f := objecting(req.Instance.ID, history.ObjectionAtMostOnce)
+		f := objecting(req.Instance.ID, history.ObjectionRepeats)
 		f.Rewind.Uncancels = req.Instance.ID == "a"
 		return f, nil
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"streams in root", "at-most-once in a", `"a" was canceled`, "at-most-once in b", "unanswered in g", "4 more"} {
+	for _, want := range []string{"repeats in root", "repeats in a", `"a" was canceled`, "repeats in b", "repeats in c", "4 more"} {
 		if !strings.Contains(p.Found.Refusal, want) || !strings.Contains(p.Refusal, want[1:]) {
 			t.Errorf("%q is missing in %q", want, p.Found.Refusal)
 		}

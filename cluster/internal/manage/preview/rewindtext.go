@@ -77,19 +77,17 @@ func (t *rewoundTree) countSteps(s *consequences) {
 
 const repeatsAllowed = "Repeats are allowed, so a step that has had its effect may have it again."
 
-// withShortRefusal sets that field from the objections of the plan. It stays empty if only the refusal itself can name the
-// limit that is exceeded, or the run that has displaced this one.
-func withShortRefusal(p history.Preview) history.Preview {
-	if p.Plan == nil || len(p.Plan.Objections) == 0 || slices.Contains(p.Plan.Objections, history.ObjectionTooLarge) ||
-		slices.Equal(p.Plan.Objections, []history.Objection{history.ObjectionDisplaced}) {
+// withShortRefusal sets that field from the text of the error, in which advice with a flag stands in a clause of its own, behind the reason.
+func withShortRefusal(p history.Preview, refusal string) history.Preview {
+	if p.Plan == nil || len(p.Plan.Objections) == 0 {
 		return p
 	}
 	var s consequences
-	for _, o := range p.Plan.Objections {
-		s = append(s, rewindways.ObjectionSentences(o))
+	for clause := range strings.SplitSeq(strings.TrimPrefix(refusal, notRewindable), "; ") {
+		s.addIf(!strings.Contains(clause, " --"), "%s", Sentences(clause))
 	}
-	if len(p.Undone) > 0 {
-		s.add("Undone: %s.", stepnames.Undone(p.Undone))
+	for _, o := range p.Plan.Objections {
+		s.addIf(len(s) == 0 || o == history.ObjectionRepeats || o == history.ObjectionUndone, "%s", rewindways.ObjectionText(o))
 	}
 	p.ShortRefusal = strings.Join(s, " ")
 	return p

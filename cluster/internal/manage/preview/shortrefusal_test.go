@@ -1,19 +1,19 @@
 package preview
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
 )
 
-func TestShortRefusalsHideNoLimitAndAdviseNoRestart(t *testing.T) {
-	for o, want := range map[history.Objection]string{
-		history.ObjectionTooLarge: "", history.ObjectionDisplaced: "", history.ObjectionLock: "critical section", history.ObjectionUndone: "redo or to keep",
+func TestShortRefusalsKeepTheReasonAndNameNoFlag(t *testing.T) {
+	for o, c := range map[history.Objection][2]string{
+		history.ObjectionImpossible: {notRewindable + "it has 9 MiB; give the nodes more memory", "It has 9 MiB. Give the nodes more memory."},
+		history.ObjectionUndone:     {"a saga has undone pay; use --undone redo", "A saga has undone pay. The undone steps must be redone or kept."},
+		history.ObjectionFrom:       {"name a step with --from", "It needs a single step to go back to."},
 	} {
-		got := withShortRefusal(history.Preview{Refusal: "9 MiB", Plan: &history.Plan{Objections: []history.Objection{o}}}).ShortRefusal
-		if !strings.Contains(got, want) || want == "" && got != "" || strings.Contains(got, "Restart") {
-			t.Errorf("%s: %q, want %q", o, got, want)
+		if got := withShortRefusal(history.Preview{Plan: &history.Plan{Objections: []history.Objection{o}}}, c[0]).ShortRefusal; got != c[1] {
+			t.Errorf("%s: %q, want %q", o, got, c[1])
 		}
 	}
 }

@@ -34,10 +34,10 @@ func Of(c history.Change, f api.Forecast) history.Preview {
 	return history.Preview{Consequences: s}
 }
 
-// Fits is [history.Change.Fits], but also true for a rewind that gives decisions to a running instance, and for a
-// suspension that adds to those that the instance has.
+// Fits is [history.Change.Fits], but also true for a rewind that has a plan or gives decisions to a running instance,
+// and for a suspension that adds to those that the instance has.
 func Fits(c history.Change, f api.Forecast) bool {
-	return c.Fits(f.Instance.Status) || c.Action == history.Rewind && claims(f) || addsSuspension(c, f.Instance)
+	return c.Fits(f.Instance.Status) || c.Action == history.Rewind && (f.Rewind.Plan != nil || claims(f)) || addsSuspension(c, f.Instance)
 }
 
 // Refusal says why the instance does not allow a change, or why it would change nothing. Empty: it is possible.

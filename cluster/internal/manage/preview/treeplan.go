@@ -18,14 +18,6 @@ func newTreePlan(root *history.Plan) (p treePlan) {
 	return p
 }
 
-func (p *treePlan) object(codes ...history.Objection) {
-	for _, code := range codes {
-		if !slices.Contains(p.Objections, code) {
-			p.Objections = append(p.Objections, code)
-		}
-	}
-}
-
 // addChild appends the steps of a child, whose plan may be nil.
 func (p *treePlan) addChild(child *history.Plan) {
 	if child == nil {

@@ -54,9 +54,10 @@ func (rs Runs) Check(ctx context.Context, in api.Instance, as history.InstanceID
 	}
 	switch other, overlaps := s.Overlapped(as); {
 	case as == in.Ref.ID && in.Status == history.Completed && needsResult(s, at):
+		r.Objection = history.ObjectionImpossible
 		r.Refusal = fmt.Sprintf("it holds the last result of its schedule %q, which the next run may need; restart it under a new ID", name)
 	case r.after != nil && s.Overtaken(schedule.Run{Time: at, Instance: in.Ref.ID, Began: in.Created}):
-		r.Objection = history.ObjectionLaterRun
+		r.Objection = history.ObjectionRepeats
 		r.Refusal = fmt.Sprintf("the run %q of its schedule has completed since, and may have done its work; "+
 			"restart this run if it uses the last result, or else add --allow-repeats if its work is still to do", *r.after)
 	case overlaps:

@@ -41,7 +41,7 @@ var tools = []tool{
 
 	toolFor(api.RetryActivity, `Use it when the cause of an activity's failures is gone, and the activity waits for its next attempt. `+
 		`taskId is the "task" of the cause that why shows.`),
-	toolFor(api.Rewind, `Completed steps keep their results. Repair the cause first, and read the plan from preview_change. `+
+	toolFor(api.Rewind, `It goes back to the failure, and completed steps keep their results. For a wrong result, guard.from names the step that runs again, in a run of any status. Repair the cause first, and read the plan from preview_change. `+
 		`A refusal means that a step may act twice, such as a payment: set "undone" or "guard" only if the user has decided so.`),
 	toolFor(api.Resume, `A person has suspended it, so read the reason in its status first.`),
 	toolFor(api.RaiseEvent, `Use the name for which why says that it waits. The code acts on the event, for example on an approval, `+

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/settings"
 	"github.com/reprise-run/reprise/internal/shell"
 )
@@ -22,7 +23,7 @@ var (
 	// These change what a command does to instances, unseen on its command line.
 	weightyFlags = []string{"version", "dry-run", "recursive", "replace", "again", "ignore-code", "inherit", "others"}
 	// These name the steps of one rewind. REPRISE_FROM may be meant for another command.
-	stepFlags = []string{"from", "run-again", "keep-failure", "keep-result", "ignore", "redo", "deliver", "drop"}
+	stepFlags = rewindways.GuardNames()
 	// Without these, a change may reach other instances, or more.
 	limitingFlags = []string{"address", "dry-run", "tag", "task-hub", "top-level", "where"}
 	// Without these, secrets are stored as plain text.
@@ -52,7 +53,7 @@ func clientEnvironment(flags *pflag.FlagSet, notes io.Writer) error {
 			Printf(notes, "reprise: %s has no effect on archives; put --%s on the command line\n", s.Name, name)
 		case name == "data" && flags.Lookup("raise") != nil && !flags.Changed("raise"): // a plain start has no event
 		case name == "expect", name == "raise", name == "message-id", // the last would make all messages one
-			slices.Contains(stepFlags, name) && flags.Lookup("run-again") != nil:
+			slices.Contains(stepFlags, name) && flags.Lookup("from-release") != nil:
 			Printf(notes, "reprise: %s has no effect; put --%s on the command line\n", s.Name, name)
 		case slices.Contains(AmbiguousFlags, name) && nodeVariable() != "":
 			errs = append(errs, Usage("environment variable %s=%s would act as --%s of this command, but %s is set too, so it may describe the node\n"+

@@ -142,13 +142,13 @@ func printJob(p *cli.Program, j client.Job) error {
 	row("Status", j.Status.String())
 	row("Error", j.Error)
 	row("Matched", fmt.Sprint(j.Matched))
-	if j.Status.Ended() && j.Status != history.Completed { // it has not counted the page that it worked on
+	if j.EndedEarly() {
 		row("Done", fmt.Sprintf("at least %d", j.Done))
 	} else {
 		row("Done", fmt.Sprint(j.Done))
 	}
 	if j.Skipped > 0 {
-		row("Skipped", fmt.Sprintf("%d, which were gone, had another status, or were left to their parents", j.Skipped))
+		row("Skipped", fmt.Sprintf("%d, which were gone, had another status or no such step, or were left to their parents", j.Skipped))
 	}
 	if j.Failed > 0 {
 		row("Failed", fmt.Sprint(j.Failed))

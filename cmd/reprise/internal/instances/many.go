@@ -125,11 +125,16 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 			return err
 		}
 		lost = cli.Suffix(": ", bulkview.CountsText(counts))
-		job, err := previewJob(ctx, c, filter, change)
+		job, err := previewJob(ctx, c, filter, change, 0)
 		if err != nil {
 			return err
 		}
 		noteConsequences(p, job)
+	}
+	if actions.Of(change.Action).Undone {
+		if err := checkPlans(ctx, p, c, filter, change); err != nil {
+			return err
+		}
 	}
 	confirmed, err := m.confirm(ctx, p, c, &filter, change.Action, lost)
 	if err != nil {
@@ -161,15 +166,15 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 	}
 	var after error
 	if err == nil && report != nil {
-		if after = report(job); after != nil && (job.Status != history.Completed || job.Failed > 0) {
+		if after = report(job); after != nil && job.Status != history.Completed {
 			p.PrintError(after) // the exit code is that of the job
 		}
 	}
 	switch {
-	case err == nil && job.Status != history.Completed:
+	case err == nil && job.EndedEarly():
 		return fmt.Errorf("job %s ended early, after it had changed at least %d of %d orchestrations%s", id, job.Done, job.Matched, cli.Suffix(": ", job.Error))
 	case err == nil && job.Failed > 0:
-		return fmt.Errorf("job %s: %d of %d orchestrations could not be changed%s", id, job.Failed, job.Matched, cli.Suffix(": ", job.Error))
+		return fmt.Errorf("job %s: %d of %d orchestrations could not be changed", id, job.Failed, job.Matched)
 	}
 	return errors.Join(err, after)
 }
@@ -202,9 +207,9 @@ func (m *many) confirm(ctx context.Context, p *cli.Program, c *client.Client, f 
 }
 
 // previewJob asks what a job would do after the person has confirmed it.
-func previewJob(ctx context.Context, c *client.Client, f client.Filter, change client.Change) (api.JobPreview, error) {
+func previewJob(ctx context.Context, c *client.Client, f client.Filter, change client.Change, maxPlans int64) (api.JobPreview, error) {
 	return client.Do(ctx, c, api.PreviewJob, api.JobPreviewParams{
-		JobParams: api.JobParams{Filter: f, All: true, Change: change, AnyNumber: true, AllowRepeats: true}, MaxPlans: math.MaxInt64,
+		JobParams: api.JobParams{Filter: f, All: true, Change: change, AnyNumber: true, AllowRepeats: true}, MaxPlans: maxPlans,
 	})
 }
 
@@ -220,7 +225,7 @@ func noteConsequences(p *cli.Program, job api.JobPreview) {
 func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, f client.Filter, change client.Change) error {
 	const shown = 20
 	action := change.Action
-	job, err := previewJob(ctx, c, f, change)
+	job, err := previewJob(ctx, c, f, change, math.MaxInt64)
 	if err != nil {
 		return err
 	}
@@ -243,7 +248,7 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	if err := printList(p.Stdout, page.Instances, f, len(f.Where) > 0); err != nil {
 		return err
 	}
-	p.Note("would %s %d orchestrations; nothing was changed", action, max(total-job.Skipped, 0))
+	p.Note("would %s %d orchestrations; nothing was changed", action, job.Changes())
 	if job.Refusal != "" {
 		p.Note("%s", job.Refusal)
 	}

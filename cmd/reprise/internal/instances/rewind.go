@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,10 +21,15 @@ func RewindCommand(p *cli.Program) *cobra.Command {
 	change := client.Change{Action: history.Rewind}
 	cmd := &cobra.Command{
 		Use:   "rewind ID | rewind FILTERS",
-		Short: "Run the failed activities of an orchestration again",
+		Short: "Run an orchestration again from its failure, or from any step",
 		Long: `Let an orchestration that has failed run on from before its failure. Results stay:
 only the activities and sub-orchestrations that failed run again. Use it when the
 reason for the failure is gone, for example after you have deployed a fix.
+
+To repair a wrong result, name a step with --from. The run may have any status, and keeps
+its ID. If the step has succeeded, it runs again with a new idempotency key. Events and
+updates that came after it need --deliver or --drop. With filters, runs without that step
+are skipped.
 
 --dry-run shows the plan: each step is kept, runs again, or needs your decision.
 
@@ -48,6 +52,7 @@ Only "reprise wait" waits for the end.`,
 		Example: `  reprise rewind order-42 --dry-run
   reprise rewind order-42
   reprise rewind order-42 --keep-failure card.charge
+  reprise rewind --release v2 --from ask --drop approved --dry-run
   reprise rewind --waits-for decision --name order --ignore mail.send`,
 		Args: m.orID(cli.OneID, cli.NoArguments),
 	}
@@ -85,33 +90,36 @@ Only "reprise wait" waits for the end.`,
 // guardFlags adds the flags for the point and the decisions of a rewind. The result reads them.
 func guardFlags(cmd *cobra.Command) func() (*history.Guard, error) {
 	flags := cmd.Flags()
-	from := flags.String("from", "", "go back to this failed `step` or expired wait: its number in the plan, or its name")
-	steps := make(map[history.Choice]*[]string)
-	for _, choice := range history.Choices() {
-		steps[choice] = flags.StringArray(string(choice), nil, choiceHelp[choice])
+	given := make(map[string][]string)
+	for _, name := range rewindways.GuardNames() {
+		note := func(value string) error {
+			given[name] = append(given[name], value)
+			return nil
+		}
+		if name == rewindways.WithParents {
+			flags.BoolFunc(name, choiceHelp[history.Choice(name)], note)
+		} else {
+			flags.Func(name, choiceHelp[history.Choice(name)], note)
+		}
 	}
 	return func() (*history.Guard, error) {
-		g := &history.Guard{From: *from}
-		for _, choice := range history.Choices() {
-			for _, name := range *steps[choice] {
-				g.Decisions = append(g.Decisions, history.Decision{Choice: choice, Step: name})
-			}
-		}
-		if g.From == "" && flags.Changed("from") {
-			return nil, errors.New("--from is empty; name a step, or leave it out")
-		}
-		return g, g.Validate()
+		return rewindways.ReadGuard(func(name string) []string { return given[name] }, "--")
 	}
 }
 
 var choiceHelp = map[history.Choice]string{
-	history.RunAgain:    "let the failed steps with this `name` or number run, although a later step may have replaced them",
-	history.KeepFailure: "give the code the old failure of the steps with this `name` or number",
-	history.KeepResult:  "give the code the old result of the steps with this `name`, even for another input",
-	history.Ignore:      "go on, whatever becomes of the steps with this `name` or number: the failed and new steps that wait for them run, and with another input they act twice",
-	history.Redo:        "run the steps with this `name` or number again with new keys, although they have succeeded",
-	history.Deliver:     "deliver the events and updates with this `name` again, although they came after a step that is redone",
-	history.Drop:        "drop the events and updates with this `name` that came after a step that is redone",
+	"from":                 "go back to this `step` or expired wait: its number in the plan, or its name",
+	"from-first":           "go back to the first step with this `name`",
+	"from-last":            "go back to the last step with this `name`",
+	"from-release":         "go back to the first step that this `release` has run",
+	rewindways.WithParents: "rewind the runs above a sub-orchestration, too, so that they get its new result",
+	history.RunAgain:       "let the failed steps with this `name` or number run, although a later step may have replaced them",
+	history.KeepFailure:    "give the code the old failure of the steps with this `name` or number",
+	history.KeepResult:     "give the code the old result of the steps with this `name`, even for another input",
+	history.Ignore:         "go on, whatever becomes of the steps with this `name` or number: the failed and new steps that wait for them run, and with another input they act twice",
+	history.Redo:           "run the steps with this `name` or number again with new keys, although they have succeeded",
+	history.Deliver:        "deliver the events and updates with this `name` again, although they came after a step that is redone",
+	history.Drop:           "drop the events and updates with this `name` that came after a step that is redone",
 }
 
 // rewind is one use of the command.
@@ -190,8 +198,11 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 	if above := rewindways.Above(plan); above != nil {
 		return cli.Sprintf("\n%s:\n    %s\n", rewindways.AboveText(above), r.p.Hint(r.c, "why", string(above.Instance))) + waysText(r.p, r.c, id, "Otherwise", ways)
 	}
-	if slices.Contains(plan.Objections, history.ObjectionLock) || slices.Contains(plan.Objections, history.ObjectionTooLarge) {
+	if plan.Has(history.ObjectionImpossible) {
 		r.p.Note("a restart repeats all steps with new idempotency keys; if that would pay twice, finish the work by hand")
+	}
+	if plan.Point == history.PointMissing && len(plan.Steps) > 0 {
+		r.p.Note("to run a step again, give its number or its name to --from")
 	}
 	if rewindways.Refused(preview) {
 		return waysText(r.p, r.c, id, "Nothing was changed. To rewind it, you must choose", ways)

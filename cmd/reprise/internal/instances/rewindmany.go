@@ -17,6 +17,26 @@ import (
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
+// checkPlans says before a job what its plans object to. If it would change nothing, the error is a refusal.
+func checkPlans(ctx context.Context, p *cli.Program, c *client.Client, f client.Filter, change client.Change) error {
+	job, err := previewJob(ctx, c, f, change, 0)
+	n := job.Rewinds
+	if err != nil || n == nil {
+		return err
+	}
+	if warnUnused(p, n.Unused); len(n.Unused) > 0 && n.Checked < job.Matched {
+		p.Note("only the newest %d orchestrations were checked for that", n.Checked)
+	}
+	if job.Changes() == job.Matched {
+		return nil
+	}
+	noteConsequences(p, job)
+	if err := printPlans(p, job, change); err != nil || job.Changes() > 0 {
+		return err
+	}
+	return fmt.Errorf("%w: %s", client.ErrRefused, job.Refusal)
+}
+
 // printPlans shows the summed plans of a bulk rewind. They go to standard error, because the output is a list.
 func printPlans(p *cli.Program, job api.JobPreview, change client.Change) error {
 	n := job.Rewinds
@@ -45,7 +65,7 @@ func printPlans(p *cli.Program, job api.JobPreview, change client.Change) error 
 	}
 	for i, way := range ways {
 		if i == 0 {
-			cli.Printf(w, "\nTo decide for all steps with a name, add a flag:\n")
+			cli.Printf(w, "\nTo decide for all steps or messages with a name, add a flag:\n")
 		}
 		cli.Printf(w, "* %s:\n    %s\n", way.Text(), shell.Join(rewindways.Flags(way.Change)))
 	}
@@ -69,13 +89,12 @@ const maxWatched = 1000
 // their IDs tell them from other parked runs.
 func (r rewind) watchJob(ctx context.Context, f client.Filter) func(client.Job) error {
 	page, err := readPage(ctx, r.c, f, maxWatched, nil)
-	r.warnUnusedInAll(ctx, page.Instances)
 	matched := make(map[history.InstanceID]bool)
 	for _, in := range page.Instances {
 		matched[in.ID] = true
 	}
 	return func(job client.Job) error {
-		if job.Skipped > 0 && f.WaitsFor == "" {
+		if job.Skipped > 0 && f.WaitsFor == "" && !job.HasPoint() {
 			r.p.Note("a child that was left to its parent may stay failed; when the parents have ended, list what is still failed:\n  %s %s", r.p.Hint(r.c, "list"), filterText(job.Filter))
 		}
 		if job.Done == 0 {
@@ -89,26 +108,6 @@ func (r rewind) watchJob(ctx context.Context, f client.Filter) func(client.Job) 
 			return nil
 		}
 		return err
-	}
-}
-
-// warnUnusedInAll names the decisions that apply to none of the runs. It reads plans only until each has applied.
-func (r rewind) warnUnusedInAll(ctx context.Context, runs []client.Instance) {
-	unused, planned := r.change.Guard.With().Decisions, false
-	for i := 0; i < len(runs) && len(unused) > 0; i++ {
-		switch p, err := r.c.Preview(ctx, runs[i].ID, r.change); {
-		case err != nil && !errors.Is(err, client.ErrNotFound):
-			r.p.Note("could not check the names in the decisions: %v", err)
-			return
-		case p.Plan != nil:
-			unused, planned = slices.DeleteFunc(unused, func(d history.Decision) bool { return !slices.Contains(p.Plan.Unused, d) }), true
-		}
-	}
-	if !planned {
-		return
-	}
-	if warnUnused(r.p, unused); len(unused) > 0 && len(runs) == maxWatched {
-		r.p.Note("only the newest %d orchestrations were checked for that", maxWatched)
 	}
 }
 

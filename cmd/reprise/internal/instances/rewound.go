@@ -139,7 +139,7 @@ func (r rewind) look(ctx context.Context, id history.InstanceID, left *int) (rew
 		now.Outcome, now.failure = hasEnded, r.c.Outcome(in)
 		now.canceled = in.Status == history.Canceled && (in.Deadline.IsZero() || in.Completed.Before(in.Deadline))
 		return now, nil
-	case preview.Plan == nil:
+	case preview.Plan == nil || preview.Plan.Stage == history.PlanProposed: // it claims nothing
 		now.Outcome = goesOn
 	case preview.Plan.Stage == history.PlanParked:
 		now.Outcome, now.Plan = needsDecision, preview.Plan

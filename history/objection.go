@@ -1,0 +1,72 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Objection says what would overcome the refusal of a rewind, a restart or a fork. The reasons of the steps and the text
+// of the refusal say why it is refused.
+type Objection string
+
+// The objections.
+const (
+	// ObjectionRepeats says that work may be done twice. [Undone.AllowRepeats] overrules it.
+	ObjectionRepeats Objection = "repeats"
+	// ObjectionUndone says that a saga has undone steps, or may have. It needs an [Undone]; not all steps can be redone.
+	ObjectionUndone Objection = "undone"
+	// ObjectionDecision says that a step or a message needs a [Decision]. Its line in the plan has the choices.
+	ObjectionDecision Objection = "decision"
+	// ObjectionParent refuses the rewind of a child alone, because a run above it has used its outcome. [Guard].WithParents
+	// overcomes it, and [RunAgain] for the name of the child's orchestrator overrules it.
+	ObjectionParent Objection = "parent"
+	// ObjectionFrom says that [Guard].From names no single step, or is missing.
+	ObjectionFrom Objection = "from"
+	// ObjectionOverlap lasts while another run of its schedule is open.
+	ObjectionOverlap Objection = "overlap"
+	// ObjectionDisplaced says that its queue would not take it back. Only a restart makes it the newest run.
+	ObjectionDisplaced Objection = "displaced"
+	// ObjectionImpossible stands for a critical section, a limit, and all else that no choice overcomes.
+	ObjectionImpossible Objection = "impossible"
+)
+
+// Package rewind has these names for some of them.
+const (
+	ObjectionTooLarge    = ObjectionImpossible
+	ObjectionKeepOnly    = ObjectionUndone
+	ObjectionAtMostOnce  = ObjectionRepeats
+	ObjectionUnanswered  = ObjectionRepeats
+	ObjectionCanceled    = ObjectionRepeats
+	ObjectionInterrupted = ObjectionRepeats
+)
+
+// olderObjections are the codes of release 0.6. Its leaders send them, and its jobs have stored them.
+var olderObjections = map[Objection]Objection{
+	"at-most-once": ObjectionRepeats, "unanswered": ObjectionRepeats, "child-gone": ObjectionRepeats, "taken-id": ObjectionRepeats,
+	"canceled": ObjectionRepeats, "interrupted": ObjectionRepeats, "streams": ObjectionRepeats, "later-run": ObjectionRepeats,
+	"keep-only": ObjectionUndone, "no-result": ObjectionDecision, "lock": ObjectionImpossible, "too-large": ObjectionImpossible,
+}
+
+// Object adds the objections that the plan lacks.
+func (p *Plan) Object(codes ...Objection) {
+	for _, code := range codes {
+		if !slices.Contains(p.Objections, code) {
+			p.Objections = append(p.Objections, code)
+		}
+	}
+}
+
+// Has reports whether the plan has an objection. p may be nil.
+func (p *Plan) Has(o Objection) bool { return p != nil && slices.Contains(p.Objections, o) }
+
+// UpdateObjections gives a plan of release 0.6 the codes of this one. p may be nil.
+func (p *Plan) UpdateObjections() {
+	if p == nil {
+		return
+	}
+	codes := p.Objections
+	p.Objections = nil
+	for _, code := range codes {
+		p.Object(cmp.Or(olderObjections[code], code))
+	}
+}
