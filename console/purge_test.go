@@ -67,7 +67,7 @@ func TestNoPurgeForgetsAChargeThatWasNotRefunded(t *testing.T) {
 		s.confirm(s.dialog(all, "Changes 2 instances"), "2 done, 1 skipped, 0 failed")
 		left(4) // both that have charged, each with its child
 
-		s.confirm(s.dialog("action=dismiss&kind=check", "with their data"), "")
+		s.confirm(s.dialog("action=dismiss&kind=check", "steps to check. The earlier"), "")
 		for _, status := range []history.Status{history.Failed, history.Completed} {
 			s.confirm(s.dialog("action=purge&status="+status.String(), "Changes 2 instances"), "2 done, 0 skipped")
 		}

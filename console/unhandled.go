@@ -63,14 +63,15 @@ func planDismiss(ctx context.Context, v *visit) (*plan, error) {
 	}
 	newest := slices.MaxFunc(d.Newest, func(a, b history.Unhandled) int { return a.Time.Compare(b.Time) })
 	p.Seen = fmt.Sprint(d.Count, " ", iso(newest.Time))
-	p.Consequences = []string{
-		fmt.Sprintf("Deletes %s with their data.", count(d.Count, "item")),
-		"Earlier executions that were kept for steps to check are deleted. Retention and purges no longer spare the runs.",
+	p.Consequences = []string{fmt.Sprintf("Deletes %s with their data. Retention no longer spares a run for them.", count(d.Count, "item"))}
+	if d.Checks > 0 {
+		p.Consequences = append(p.Consequences, fmt.Sprintf("That includes %s to check. The earlier executions that were kept for such steps are deleted, and the runs can be purged.", count(d.Checks, "step")))
 	}
 	rest := d.Count
 	for _, u := range d.First {
-		rest -= u.Count()
-		p.Consequences = append(p.Consequences, fmt.Sprintf("No longer listed for %s: %s (%s).", u.Entity, u.Operation, history.Shorten(u.Failure.Text(), 200)))
+		if line := fmt.Sprintf("No longer listed for %s: %s (%s).", u.Entity, u.Operation, history.Shorten(u.Failure.Text(), 200)); !slices.Contains(p.Consequences, line) {
+			p.Consequences, rest = append(p.Consequences, line), rest-u.Count()
+		}
 	}
 	if rest > 0 {
 		p.Consequences = append(p.Consequences, fmt.Sprintf("And %s more.", number(rest)))

@@ -211,7 +211,7 @@ paths:
         <<: *errors
         "200": {description: The purge is done., content: *purged}
         "404": *missing
-        "409": *live
+        "409": {description: "The instance has not ended, or has steps to check.", content: *problem}
   /instances/{instanceId}/streams:
     get:
       operationId: listStreams
@@ -338,20 +338,22 @@ paths:
       summary: Take all work from a release of the Go workers
       x-role: operate
       parameters: &ofRelease [{name: release, in: path, required: true, schema: {type: string}, description: The name of the release.}, *taskHub]
-      responses: *signaled
+      responses: &released
+        <<: *signaled
+        "404": {description: The task hub does not know the release., content: *problem}
     delete:
       operationId: readmitRelease
       summary: Let a withdrawn release take work again
       x-role: operate
       parameters: *ofRelease
-      responses: *signaled
+      responses: *released
   /releases/{release}/move:
     post:
       operationId: moveRuns
       summary: Withdraw a release, and let others take its runs
       x-role: operate
       parameters: *ofRelease
-      responses: *signaled
+      responses: *released
   /entities:
     get:
       operationId: listEntities

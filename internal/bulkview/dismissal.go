@@ -12,7 +12,8 @@ const namedItems = 20
 
 // Dismissal is what the dismissal of all unhandled items that fit a filter deletes.
 type Dismissal struct {
-	Count int64
+	// Count counts all items, and Checks the steps to check among them.
+	Count, Checks int64
 	// First are the first of them, without their inputs.
 	First []history.Unhandled
 	// Newest has the time of the newest item of each ID and kind, for [client.Client.Dismiss].
@@ -25,7 +26,9 @@ func PlanDismissal(ctx context.Context, c *client.Client, f history.UnhandledFil
 		if err != nil {
 			return d, err
 		}
-		d.Count += u.Count()
+		if d.Count += u.Count(); u.Kind == history.UnhandledCheck {
+			d.Checks += u.Count()
+		}
 		if u.Input = nil; len(d.First) < namedItems {
 			d.First = append(d.First, u)
 		}
