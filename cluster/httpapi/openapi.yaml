@@ -79,7 +79,6 @@ x-shared:
     "503": {description: The cluster cannot answer now. A change may have been made., content: *problem}
     default: {description: Another error., content: *problem}
   - &missing {description: Nothing was found., content: *problem}
-  - &live {description: The instance with this ID has not ended., content: *problem}
   - &failed {description: "The status of a failed instance, if the caller asked for that; otherwise an error.", content: *json}
   - &started
     <<: *errors
