@@ -73,6 +73,8 @@ type Trouble struct {
 	// for which the group waits.
 	Name    string `json:"name,omitempty"`
 	Version string `json:"version,omitempty"`
+	// Activity is the one whose failure has ended the orchestrations; empty: none, or not the same.
+	Activity string `json:"activity,omitempty" msgpack:",omitempty"`
 	// Recorded, Decided and Site describe a mismatch; see [MismatchIn].
 	Recorded string `json:"recorded,omitempty"`
 	Decided  string `json:"decided,omitempty"`

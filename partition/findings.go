@@ -60,9 +60,11 @@ func (f *Findings) Add(other Findings) {
 }
 
 // note adds instances to their group. The oldest part gives the example, so that it seldom changes.
-func (f *Findings) note(t history.Trouble) {
+func (f *Findings) note(t history.Trouble) { f.noteWithCause(t, causeOf(t)) }
+
+func (f *Findings) noteWithCause(t history.Trouble, cause string) {
 	key := titleKey(t)
-	key.cause = causeOf(t)
+	key.cause = cause
 	i, known := f.places[key]
 	if !known {
 		f.places[key] = len(f.Troubles)

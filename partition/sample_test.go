@@ -187,10 +187,12 @@ func TestADecisionIsNoWaitForCode(t *testing.T) {
 
 func TestGroupsByCause(t *testing.T) {
 	for want, details := range map[string][]string{
-		"[2  true]":                          {"order 1", "order 2"},
-		"[2 bank # true 1 stock true]":       {"stock", "bank 1", "bank 2"},
-		"[1 a false 1  false]":               {"a", ""}, // the unread one may mention it
-		"[1 down false 1 bank is down true]": {"down", "bank is down"},
+		"[2  true]":                                               {"order 1", "order 2"},
+		"[2 bank # true 1 stock true]":                            {"stock", "bank 1", "bank 2"},
+		"[2 HTTP 503 true 1 HTTP 402 true]":                       {"HTTP 402", "HTTP 503", "HTTP 503"},
+		"[3 <name> has no card true 1 stock true]":                {"stock", "ann has no card", "bob has no card", "eve has no card"},
+		"[1 a false 1  false]":                                    {"a", ""}, // the unread one may mention it
+		"[1 down false 1 bank is down true]":                      {"down", "bank is down"},
 		"[2  false 1 a true 1 b true 1 c true 1 d true 1 e true]": {"a", "b", "c", "d", "e", "f", "g"},
 	} {
 		found := NewFindings()

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -16,9 +18,14 @@ func causeOf(t history.Trouble) string {
 	byKind := []string{history.TroubleFailed, history.TroubleSuspended, history.TroubleActivity}
 	byCode := []reason.Code{reason.Panicked, reason.OperationPanicked, reason.Unrecordable, reason.NeedsDecision, reason.KeepsFailing}
 	if t.Code == "" && slices.Contains(byKind, t.Kind) || slices.Contains(byCode, reason.Code(t.Code)) {
-		return (&history.Failure{Message: t.Detail}).Group()
+		return failureOf(t).Group()
 	}
 	return ""
+}
+
+// failureOf returns as much of the example's failure as a group has.
+func failureOf(t history.Trouble) *history.Failure {
+	return &history.Failure{Message: t.Detail, Activity: &history.FailedActivity{Name: t.Activity}}
 }
 
 // byCause returns the groups for an overview, the worst first.
@@ -39,27 +46,56 @@ func byCause(found []history.Trouble) (all []history.Trouble) {
 }
 
 // mainCauses returns the largest of the groups that share a title, and one for the rest.
-func mainCauses(parts []history.Trouble) (main []history.Trouble) {
+func mainCauses(found []history.Trouble) (main []history.Trouble) {
+	parts := joinNames(found)
 	if len(parts) == 1 {
-		return parts
+		return []history.Trouble{parts[0].Trouble}
 	}
-	SortTroubles(parts)
-	unread := slices.ContainsFunc(parts, func(t history.Trouble) bool { return t.Detail == "" })
+	unread := slices.ContainsFunc(parts, func(p part) bool { return p.Detail == "" })
 	rest := NewFindings()
-	for _, t := range parts {
-		cause := causeOf(t)
-		if t.Exact = false; cause == "" || len(main) == maxCausesOfTitle {
-			t.Detail = "These have other causes, or their cause is not known."
+	for _, p := range parts {
+		t := p.Trouble
+		if t.Exact = false; p.cause == "" || len(main) == maxCausesOfTitle {
+			t.Detail, t.Activity = "These have other causes, or their cause is not known.", ""
 			rest.note(t)
 			continue
 		}
 		if t.AtLeast = t.AtLeast || unread; t.Kind == history.TroubleFailed {
-			t.Filter.Failure = cause
-			t.Exact = !slices.ContainsFunc(parts, func(other history.Trouble) bool {
-				return other.Detail != t.Detail && (&history.Failure{Message: other.Detail}).Mentions(cause)
-			})
+			t.Filter.Failure = p.cause
+			t.Exact = !slices.ContainsFunc(parts, func(other part) bool { return other.cause != p.cause && failureOf(other.Trouble).Mentions(p.cause) })
+		}
+		if t.Activity != "" {
+			t.Title += fmt.Sprintf(" in activity %q", t.Activity)
 		}
 		main = append(main, t)
 	}
 	return append(main, rest.Troubles...)
+}
+
+// part is a group with the text that its instances share.
+type part struct {
+	history.Trouble
+	cause string
+}
+
+// joinNames joins the groups of one title that differ only in names. The largest comes first.
+func joinNames(found []history.Trouble) []part {
+	sizes := make(map[string]int64)
+	for _, t := range found {
+		sizes[causeOf(t)] += t.Count
+	}
+	joined, sum := history.JoinGroups(sizes), NewFindings()
+	var parts []part
+	for _, t := range found {
+		cause := causeOf(t)
+		cause = cmp.Or(joined[cause], cause)
+		if sum.noteWithCause(t, cause); len(sum.Troubles) > len(parts) {
+			parts = append(parts, part{cause: cause})
+		}
+	}
+	for i, t := range sum.Troubles {
+		parts[i].Trouble = t
+	}
+	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(b.Count, a.Count) })
+	return parts
 }

@@ -270,7 +270,7 @@ func (f *finder) findStopped(lists []countedList) error {
 					return err
 				}
 				if failure != nil {
-					one.Detail = detail(failure.Text())
+					one.Detail, one.Activity = detail(failure.Text()), failure.ActivityName()
 				}
 			}
 			t.Count--

@@ -26,6 +26,9 @@ func BoundGroups(groups map[string]int64, by history.GroupBy) error {
 		}
 		return nil
 	}
+	if len(groups) > maxFailureGroups {
+		JoinNames(groups)
+	}
 	if len(groups) <= maxFailureGroups {
 		return nil
 	}
@@ -40,4 +43,13 @@ func BoundGroups(groups map[string]int64, by history.GroupBy) error {
 	}
 	groups[history.OtherFailures] = rest
 	return nil
+}
+
+// JoinNames joins the groups of a count by failure that differ only in names. The more of the count it sees, the better.
+func JoinNames(groups map[string]int64) {
+	joined := history.JoinGroups(groups)
+	for _, group := range slices.Sorted(maps.Keys(joined)) {
+		groups[joined[group]] += groups[group]
+		delete(groups, group)
+	}
 }

@@ -112,6 +112,9 @@ func (rs *Runs) CountInstances(ctx context.Context, q CountQuery) (api.InstanceC
 			counts.Groups[group] += n
 		}
 	}
+	if q.By == history.GroupByFailure {
+		leader.JoinNames(counts.Groups)
+	}
 	return counts, leader.BoundGroups(counts.Groups, q.By)
 }
 

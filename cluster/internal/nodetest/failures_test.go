@@ -69,7 +69,7 @@ func TestFailuresOfAllPartitions(t *testing.T) {
 		await()
 
 		byFailure := cluster.CountQuery{Hub: "default", By: history.GroupByFailure}
-		const soldOut, noBox = "order #: item # is sold out", "order #: panic: no box for order #"
+		const soldOut, noBox = `order #: item # is sold out (activity "pack")`, `order #: panic: no box for order # (activity "pack")`
 		counts, err := w.nodes["b"].CountInstances(w.within(time.Minute), byFailure)
 		if err != nil || !maps.Equal(counts.Groups, map[string]int64{soldOut: count / 4, noBox: count / 4}) {
 			t.Errorf("counted %v, %v", counts.Groups, err)

@@ -224,7 +224,8 @@ With --by cause, the groups are what orchestrations wait for. One that waits for
 counts in both groups, and one that has ended in none.
 
 With --by failure, the groups are the failures of failed orchestrations. "#" stands for numbers
-and IDs. Use the text of a group as --failure to list or to change its orchestrations.`,
+and IDs, and "<name>" for names. Use the text of a group as --failure to list or to change its
+orchestrations.`,
 		Example: `  reprise count --status failed --completed-after 1d
   reprise count --by failure`,
 		Args: cli.NoArguments,
