@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -17,11 +18,13 @@ type Call struct {
 	// HeldIn is the row of history with the decision, from 1, while the call waits for the place of its caller in a
 	// queue. 0: it was sent.
 	HeldIn int64
+	// Since is when it was sent; zero: that is not known.
+	Since time.Time
 }
 
 // Encode returns the stored form.
 func (cl Call) Encode() []byte {
-	c := pack.NewRecord(32+len(cl.Target)+len(cl.Operation), pack.Count(2, cl.HeldIn != 0))
+	c := pack.NewRecord(32+len(cl.Target)+len(cl.Operation), pack.Count(2, cl.HeldIn != 0, !cl.Since.IsZero()))
 	cl.fields(c)
 	return c.W.Bytes()
 }
@@ -39,7 +42,9 @@ func decodeCall(value []byte) (Call, error) {
 func (cl *Call) fields(c *pack.Codec) {
 	pack.Text(c, &cl.Target)
 	pack.Text(c, &cl.Operation)
-	pack.Number(c, &cl.HeldIn) // written only if it is set
+	// Written only up to the last one that is set:
+	pack.Number(c, &cl.HeldIn)
+	c.Time(&cl.Since)
 }
 
 func callKey(a Address, taskID int32) []byte { return rows.NumberedKey(a, TableCalls, taskID) }
@@ -82,7 +87,7 @@ func callEntity(s Store, a Address, r *Record, taskID int32, b *history.EntityOp
 // holdCall notes a call that was decided in the given episode, for [sendHeldCalls].
 func holdCall(s Store, a Address, r *Record, taskID int32, b *history.EntityOperationCalled, episode int64) {
 	r.Calls++
-	s.Set(callKey(a, taskID), Call{b.Target, b.Operation, episode + 1}.Encode())
+	s.Set(callKey(a, taskID), Call{Target: b.Target, Operation: b.Operation, HeldIn: episode + 1}.Encode())
 }
 
 // sendHeldCalls sends the calls that were held back, in the order of their decisions.
@@ -112,7 +117,7 @@ func sendHeldCalls(s Store, a Address, r *Record, fx *Effects) error {
 }
 
 func sendCall(s Store, a Address, r *Record, taskID int32, b *history.EntityOperationCalled, fx *Effects) {
-	s.Set(callKey(a, taskID), Call{Target: b.Target, Operation: b.Operation}.Encode())
+	s.Set(callKey(a, taskID), Call{Target: b.Target, Operation: b.Operation, Since: fx.since}.Encode())
 	call := *b
 	call.Target, call.Caller = "", callerOf(a, r, taskID)
 	fx.Sent = append(fx.Sent, messageTo(a, r, b.Target, "", &call))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/decision"
@@ -26,6 +27,8 @@ type Child struct {
 	Reason string
 	// Unclear is the [history.Note].Unclear for its start.
 	Unclear history.ExecutionID
+	// Since is when the wait began; zero: it is not known.
+	Since time.Time
 }
 
 // maxHeldReasonBytes bounds [Child].Reason.
@@ -33,7 +36,7 @@ const maxHeldReasonBytes = 1 << 10
 
 // Encode returns the stored form.
 func (ch Child) Encode() []byte {
-	c := pack.NewRecord(64+len(ch.Instance)+len(ch.Name), pack.Count(3, ch.Ending, ch.HeldIn != 0, ch.Reason != "", ch.Unclear != ""))
+	c := pack.NewRecord(64+len(ch.Instance)+len(ch.Name), pack.Count(3, ch.Ending, ch.HeldIn != 0, ch.Reason != "", ch.Unclear != "", !ch.Since.IsZero()))
 	ch.fields(c)
 	return c.W.Bytes()
 }
@@ -57,6 +60,7 @@ func (ch *Child) fields(c *pack.Codec) {
 	pack.Number(c, &ch.HeldIn)
 	pack.Text(c, &ch.Reason)
 	pack.Text(c, &ch.Unclear)
+	c.Time(&ch.Since)
 }
 
 func childKey(a Address, taskID int32) []byte { return rows.NumberedKey(a, TableChildren, taskID) }
@@ -81,7 +85,7 @@ func ReadChildren(r Reader, a Address, fn func(taskID int32, c Child) bool) erro
 // startChild starts a child that was decided in the given episode, or holds it back.
 func startChild(s Store, a Address, r *Record, e history.Event, episode int64, fx *Effects) error {
 	taskID, b := e.ID, e.Body.(*history.SubOrchestrationInstanceCreated)
-	child := Child{Instance: b.Instance, Execution: childExecution(a, r, taskID, b.Instance), Name: b.Name}
+	child := Child{Instance: b.Instance, Execution: childExecution(a, r, taskID, b.Instance), Name: b.Name, Since: fx.since}
 	if b.Detached {
 		sendStart(a, r, taskID, child, b, history.Note{}, fx)
 		return nil

@@ -56,7 +56,7 @@ func ValidateBatch(r *Record, operations int, b history.Batch) error {
 // entity [Record.IsGone] then, its rows are deleted.
 func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, err error) {
 	unpark(s, a, r)
-	r.Updated, r.Entity.Modified, r.LetFail = t.Began, t.Began, false
+	r.Updated, r.Entity.Modified, r.LetFail, r.parkedSince = t.Began, t.Began, false, time.Time{}
 	for i, m := range t.Messages {
 		if call, ok := m.Event.Body.(*history.EntityOperationCalled); ok && call.Caller != nil {
 			fx.Sent = append(fx.Sent, replyMessage(a, r, call, t.Batch.Results[i]))

@@ -232,11 +232,16 @@ func stored() map[string][2][]byte {
 			Mark: rewind.NewStep(history.StepChild, "pay", "p-1"),
 			Held: &holding{Episode: 2, Target: "p-1", Again: true, Bytes: 300, Limit: time.Second, Due: at(6), Since: at(5)},
 		}).encode())},
-		"kept-child": {rows.PieceKey(keptKey(intentPrefix(anAddress, history.Intent{Kind: history.KindSubOrchestrationInstanceCreated, Name: "pay"}), 3), 0), rows.PieceValue(1, (&kept{UnclearChild: "00aa"}).encode())},
-		"kept-tries": {rows.PieceKey(keptKey(triesPrefix(anAddress, "ff"), 3), 0), rows.PieceValue(1, (&kept{TaskKey: "fe/2"}).encode())},
-		"restored":   {restoredKey, restored},
-		"continued":  {restoredKey, continued},
-		"unfinished": {rows.UnfinishedKey(7, inboxKey(anAddress, 259)), []byte{1, 0}},
+		"kept-child":   {rows.PieceKey(keptKey(intentPrefix(anAddress, history.Intent{Kind: history.KindSubOrchestrationInstanceCreated, Name: "pay"}), 3), 0), rows.PieceValue(1, (&kept{UnclearChild: "00aa"}).encode())},
+		"kept-tries":   {rows.PieceKey(keptKey(triesPrefix(anAddress, "ff"), 3), 0), rows.PieceValue(1, (&kept{TaskKey: "fe/2"}).encode())},
+		"restored":     {restoredKey, restored},
+		"continued":    {restoredKey, continued},
+		"awaits-since": {anAddress.RecordKey(), (&Record{Execution: "ff", Name: "o", Messages: Messages{Awaits: []string{"paid"}, namedSince: []time.Time{at(2)}}, OpenWork: OpenWork{parkedSince: at(3)}}).Encode()},
+		"child-since":  {childKey(anAddress, 5), Child{Instance: "kid", Execution: "00ff", Name: "kid", Since: at(2)}.Encode()},
+		"call-since":   {callKey(anAddress, 5), Call{Target: "@account@a", Operation: "withdraw", Since: at(2)}.Encode()},
+		"lock-since":   {sectionKey(anAddress, 6), (&Section{LockSet: []history.InstanceID{"@account@a"}, Since: at(2)}).Encode()},
+		"timer-since":  {timerOfKey(anAddress, 3), TimerRow{at(4), at(2)}.encode()},
+		"unfinished":   {rows.UnfinishedKey(7, inboxKey(anAddress, 259)), []byte{1, 0}},
 	}
 }
 

@@ -222,4 +222,8 @@ func (r *Record) fields(c *pack.Codec) {
 	c.NeededIf(r.RanksOvertaken)
 	pack.Texts(c, &r.pinnedTags)
 	c.NeededIf(len(r.pinnedTags) > 0)
+	rows.ItemsField(c, &r.namedSince, timeField)
+	c.NeededIf(len(r.namedSince) > 0)
+	c.Time(&r.parkedSince)
+	c.NeededIf(!r.parkedSince.IsZero())
 }

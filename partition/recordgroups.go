@@ -40,6 +40,8 @@ type OpenWork struct {
 	HeldChildren   int64
 	// Retries are the oldest steps that the code tries again, for people.
 	Retries []history.CodeRetry
+	// parkedSince is when the code could first not take the next turn; see waitsince.go.
+	parkedSince time.Time
 	// UntriedIn is the epoch of a leader that knew that the local attempt behind the pause had not begun; 0: none.
 	UntriedIn uint64
 	// strays are what a sub-orchestration has left running so far. They stay when it continues as new or is rewound.
@@ -71,6 +73,8 @@ type Messages struct {
 	Buffered int64
 	// Updates are the names of the updates that the code handles.
 	Updates []string
+	// namedSince has the begin of each wait in Awaits, and then in Updates; see waitsince.go.
+	namedSince []time.Time
 	// Untaken are the oldest of the Buffered events and updates, for people. The events stay after the end.
 	Untaken []history.Untaken
 	// Skipped are the newest events and updates that the code has skipped, for people. They stay after the end.

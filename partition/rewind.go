@@ -53,6 +53,7 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), o.Reason
 	if o.KeepsExecution {
+		fx.since = now // which needs the same format level
 		if err := w.keepExecution(); err != nil {
 			return fx, err
 		}

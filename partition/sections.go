@@ -3,6 +3,7 @@ package partition
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -18,11 +19,13 @@ type Section struct {
 	Acquired int
 	// Entered is set when the execution has got the message that all are locked.
 	Entered bool
+	// Since is when the execution asked for it; zero: that is not known.
+	Since time.Time
 }
 
 // Encode returns the stored form.
 func (x *Section) Encode() []byte {
-	c := pack.NewRecord(16+64*len(x.LockSet), 3)
+	c := pack.NewRecord(16+64*len(x.LockSet), pack.Count(3, !x.Since.IsZero()))
 	x.fields(c)
 	return c.W.Bytes()
 }
@@ -45,6 +48,7 @@ func (x *Section) fields(c *pack.Codec) {
 	pack.Texts(c, &x.LockSet)
 	pack.Number(c, &x.Acquired)
 	c.Bool(&x.Entered)
+	c.Time(&x.Since)
 }
 
 func sectionKey(a Address, taskID int32) []byte { return rows.NumberedKey(a, TableSections, taskID) }
@@ -130,7 +134,7 @@ func openSections(s Reader, a Address, r *Record, taken []*InboxMessage) (map[in
 
 // requestLock begins to wait for a critical section: it asks the first entity for its lock.
 func requestLock(s Store, a Address, r *Record, taskID int32, b *history.EntityLockRequested, fx *Effects) {
-	s.Set(sectionKey(a, taskID), (&Section{LockSet: b.LockSet}).Encode())
+	s.Set(sectionKey(a, taskID), (&Section{LockSet: b.LockSet, Since: fx.since}).Encode())
 	r.Sections++
 	fx.Sent = append(fx.Sent, lockRequest(a, r, b.LockSet[0], taskID))
 }

@@ -16,7 +16,7 @@ func createTimer(s Store, a Address, r *Record, id int32, b *history.TimerCreate
 		timer.Due = rows.NormalTime(timer.Due.Add(time.Millisecond - 1).Truncate(time.Millisecond))
 	}
 	rows.ArmTimer(s, timer)
-	s.Set(timerOfKey(a, id), encodeDue(timer.Due))
+	s.Set(timerOfKey(a, id), TimerRow{timer.Due, fx.since}.encode())
 	r.Timers++
 	fx.Armed = append(fx.Armed, timer)
 }
@@ -49,16 +49,33 @@ func removeTimer(s Store, a Address, r *Record, timerID int32) error {
 // timerOfKey is the key of the row by which an instance finds its timer.
 func timerOfKey(a Address, timerID int32) []byte { return rows.NumberedKey(a, TableTimersOf, timerID) }
 
-func encodeDue(due time.Time) []byte {
-	c := pack.NewRecord(16, 1)
-	c.Time(&due)
+// TimerRow is that row. Since is when the timer was armed; zero: that is not known.
+type TimerRow struct{ Due, Since time.Time }
+
+func (t TimerRow) encode() []byte {
+	c := pack.NewRecord(32, pack.Count(1, !t.Since.IsZero()))
+	c.Time(&t.Due)
+	c.Time(&t.Since)
 	return c.W.Bytes()
 }
 
-func decodeDue(value []byte) (due time.Time, err error) {
+func decodeTimerRow(value []byte) (t TimerRow, err error) {
 	c := pack.OpenRecord(value)
-	c.Time(&due)
-	return due, c.Close()
+	c.Time(&t.Due)
+	c.Time(&t.Since)
+	return t, c.Close()
+}
+
+func encodeDue(due time.Time) []byte { return TimerRow{Due: due}.encode() }
+
+func decodeDue(value []byte) (time.Time, error) {
+	t, err := decodeTimerRow(value)
+	return t.Due, err
+}
+
+// ReadTimerRows is [ReadTimers] with the whole rows.
+func ReadTimerRows(r Reader, a Address, fn func(timerID int32, t TimerRow) bool) error {
+	return rows.ReadNumbered(r, a, TableTimersOf, decodeTimerRow, fn)
 }
 
 // ReadTimers calls fn with the armed timers of an instance in the order of

@@ -137,11 +137,12 @@ func (f *finder) checkWait(a Address, rec *Record, w history.Wait) error {
 	default:
 		return nil
 	}
-	if rec.Calls+rec.Sections > 0 && f.Now.Sub(rec.Updated) >= longWait { // else it waits between two attempts
-		t.Kind, t.Oldest = history.TroubleLock, rec.Updated
+	since, err := waitsForEntitySince(f.state, a, rec, w)
+	if !since.IsZero() && f.Now.Sub(since) >= longWait { // without a time, it waits between two attempts
+		t.Kind, t.Oldest = history.TroubleLock, since
 		f.found.note(t)
 	}
-	return nil
+	return err
 }
 
 // keepsFailing reports whether a step has failed twice, or once and waits long for its next attempt.

@@ -131,7 +131,7 @@ func (f *finder) findParked() error {
 		unread := t
 		err := f.read(f.state, g.ids[:most], func(a Address, rec *Record) error {
 			t := t
-			t.Count, t.Example, t.Oldest, t.Detail = 1, a.ID, rec.Updated, detail(rec.Parked.Reason)
+			t.Count, t.Example, t.Oldest, t.Detail = 1, a.ID, rec.ParkedSince(), detail(rec.Parked.Reason)
 			p := rec.Parked.WithCode()
 			t.Code, t.Subject, t.Recorded, t.Decided, t.Site = string(p.Why.Code), detail(p.Why.Subject), p.Recorded, p.Decided, p.Site
 			switch name := fmt.Sprintf("%q", strings.TrimPrefix(g.Name, "@")); p.Why.Code {

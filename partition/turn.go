@@ -106,6 +106,7 @@ type Effects struct {
 	onlyQueued bool                        // that of the turn
 	resumed    bool                        // the decisions are from before a rewind or a fork
 	retries    []history.CodeRetry         // they tell which children are further tries
+	since      time.Time                   // for the rows of steps; see waitsince.go
 	kept       *keptSearch                 // nil until the turn needs it
 
 	otherReplies []history.PlannedStep // the first that differ from those before a rewind
@@ -158,7 +159,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		fx.Sent = append(told, fx.Sent...)
 		return fx, err
 	}
-	fx := Effects{Sent: told}
+	fx := Effects{Sent: told, since: t.beginOfWaits()}
 	if err := restoreForRewind(s, a, t); err != nil {
 		return fx, err
 	}
@@ -180,7 +181,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	if r.Status == history.Pending {
 		r.Status = history.Running
 	}
-	r.Updated = t.Began
+	r.Updated, r.parkedSince = t.Began, time.Time{}
 	for _, e := range t.Episode.Decided {
 		if err := decide(s, a, r, e, t, &fx); err != nil {
 			return fx, err
@@ -211,8 +212,8 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 			return fx, err
 		}
 		setTags(s, a, r, t.Episode.Tags)
-		r.Awaits, r.Updates = t.Episode.Awaits, t.Episode.Updates
 		r.noteUntaken(t)
+		r.setAwaits(t)
 		if err := setRetries(s, a, r, t.Episode.Retries); err != nil {
 			return fx, err
 		}
@@ -382,7 +383,7 @@ func dropOutcome(s Store, a Address, r *Record, decision int32, waiting []*Inbox
 
 // endExecution deletes everything that an instance still has pending when it ends.
 func endExecution(s Store, a Address, r *Record, t Turn, fx *Effects) error {
-	r.Awaits, r.Updates, r.Retries, r.bases = nil, nil, nil, nil
+	r.Awaits, r.Updates, r.namedSince, r.Retries, r.bases = nil, nil, nil, nil, nil
 	if r.Overrun = nil; !r.CleansUp() || r.Status != history.Completed { // otherwise nothing would show that it came too late
 		r.CancelRequested, r.CancelReason = time.Time{}, ""
 	}

@@ -33,10 +33,10 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	cs.addPlace(rec.Place)
 	rd.addSlowRun(&cs)
 	cs.addBackOffs(rec.Retries)
-	cs.addNamed(history.WaitsForEvent, rec.Awaits)
+	cs.addNamed(history.WaitsForEvent, rec.Awaits, rec.AwaitsSince)
 	describeSkipped(cs.all, rec)
 	if rec.StartArmed {
-		cs.add(history.Cause{Kind: history.WaitsForTimer, Until: rec.ScheduledStart})
+		cs.add(history.Cause{Kind: history.WaitsForTimer, Since: rec.Created, Until: rec.ScheduledStart})
 	}
 	if waitsForTurn(rec) {
 		events := "stored events"
@@ -52,21 +52,21 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 		}
 	})
 	addRows(&cs, history.WaitsForChild, rec.Children, partition.ReadChildren, func(c *history.Cause, child partition.Child) {
-		c.Target, c.Name = string(child.Instance), child.Name
+		c.Target, c.Name, c.Since = string(child.Instance), child.Name, child.Since
 	})
 	addRows(&cs, history.WaitsForEntity, rec.Calls, partition.ReadCalls, func(c *history.Cause, call partition.Call) {
-		c.Target, c.Name = string(call.Target), call.Operation
+		c.Target, c.Name, c.Since = string(call.Target), call.Operation, call.Since
 	})
 	addRows(&cs, history.WaitsForLock, rec.Sections, partition.ReadSections, func(c *history.Cause, section *partition.Section) {
 		in.Sections = append(in.Sections, *c.Task)
 		if !section.Entered { // else it does not wait for it any more
-			c.Target = string(section.LockSet[section.Acquired])
+			c.Target, c.Since = string(section.LockSet[section.Acquired]), section.Since
 			c.Reason = fmt.Sprintf("%d of its %d entities are locked", section.Acquired, len(section.LockSet))
 		}
 	})
-	addRows(&cs, history.WaitsForTimer, rec.Timers, partition.ReadTimers, func(c *history.Cause, due time.Time) {
+	addRows(&cs, history.WaitsForTimer, rec.Timers, partition.ReadTimerRows, func(c *history.Cause, t partition.TimerRow) {
 		if _, listed := codeRetryOf(rec.Retries, *c.Task); !listed {
-			c.Until = due
+			c.Since, c.Until = t.Since, t.Due
 		}
 	})
 	cs.describeGraces()
@@ -75,7 +75,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 		cs.err = partition.DescribeLimits(s, addr, rec, cs.all)
 	}
 	rd.addQueue(&cs, rec)
-	cs.addNamed(history.WaitsForUpdate, rec.Updates) // last: lists show the first cause, and a handler holds nothing up
+	cs.addNamed(history.WaitsForUpdate, rec.Updates, rec.HandlesSince) // last: lists show the first cause, and a handler holds nothing up
 	in.Causes = cs.all
 	for _, c := range cs.all {
 		in.Waiting = append(in.Waiting, c.String())
@@ -143,7 +143,7 @@ var entityStates = map[partition.ParkCause]history.CauseState{
 
 // addParked says why the instance is parked.
 func (cs *causes) addParked(rec *partition.Record) {
-	c := history.Cause{Kind: history.WaitsForCode, Target: rec.RefusedEvent(), State: codeStates[rec.Parked.Cause], Reason: rec.Parked.Reason}
+	c := history.Cause{Kind: history.WaitsForCode, Target: rec.RefusedEvent(), State: codeStates[rec.Parked.Cause], Since: rec.ParkedSince(), Reason: rec.Parked.Reason}
 	switch rec.Parked.Cause {
 	case partition.NotParked:
 		return
@@ -179,13 +179,13 @@ func (cs *causes) addParked(rec *partition.Record) {
 func setCode(c *history.Cause, why reason.Reason) { c.Code, c.Subject = string(why.Code), why.Subject }
 
 // addNamed adds events or updates.
-func (cs *causes) addNamed(kind history.WaitKind, names []string) {
+func (cs *causes) addNamed(kind history.WaitKind, names []string, since func(int) time.Time) {
 	for i, name := range names {
 		if i == maxCauses {
 			cs.add(history.Cause{Kind: kind, More: int64(len(names) - i)})
 			return
 		}
-		cs.add(history.Cause{Kind: kind, Target: name})
+		cs.add(history.Cause{Kind: kind, Target: name, Since: since(i)})
 	}
 }
 

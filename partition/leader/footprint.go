@@ -29,7 +29,7 @@ func (in *loadedInstance) footprint() int {
 	if r := in.record; r != nil {
 		n += len(r.Parked.Why.Subject) + len(r.Parked.Recorded) + len(r.Parked.Decided) + len(r.Parked.Site)
 		n += len(r.Parked.Reason) + len(r.SuspendReason) + len(r.Above.By) + len(r.Above.Reason) + len(r.CancelReason) + len(r.Trace.State)
-		n += entryBytes * (len(r.Awaits) + len(r.Looks.Earlier) + len(r.Updates) + 2*len(r.Untaken) + 2*len(r.OldestUnread) + 2*len(r.Skipped) + 2*len(r.Backlog) + 2*len(r.Inherited()) + 8*len(r.Retries) + 2*r.Bases() + 3*len(r.Earlier) + 6*r.HeldSteps())
+		n += entryBytes * (2*len(r.Awaits) + len(r.Looks.Earlier) + 2*len(r.Updates) + 2*len(r.Untaken) + 2*len(r.OldestUnread) + 2*len(r.Skipped) + 2*len(r.Backlog) + 2*len(r.Inherited()) + 8*len(r.Retries) + 2*r.Bases() + 3*len(r.Earlier) + 6*r.HeldSteps())
 		for key, value := range r.Tags {
 			n += entryBytes + len(key) + len(value)
 		}
