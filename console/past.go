@@ -72,9 +72,6 @@ func (p *past) load(ctx context.Context, v *visit, in client.Instance) (err erro
 			p.Axis = newAxis(p.Timeline)
 			p.Step, err = v.loadStep(ctx, p.Timeline, in.Execution)
 		}
-		if s := p.Step; s != nil && s.Err == nil && in.Status == history.Failed && v.execution() == "" {
-			s.Err = s.offerRewind(ctx, v)
-		}
 	}
 	return err
 }
@@ -147,6 +144,12 @@ func (*past) Course(row timeline.Row) (lines []string) {
 			line += ": " + s.Error
 		}
 		lines = append(lines, capital(line))
+	}
+	if row.Kept {
+		lines = append(lines, "The rewind has kept its outcome, so it did not run again")
+	}
+	if row.State == timeline.Unawaited {
+		lines = append(lines, "The run does not wait for it, so it may still run")
 	}
 	if row.OmittedAttempts > 0 {
 		lines = append(lines, fmt.Sprintf("Not drawn: %s", count(row.OmittedAttempts, "attempt")))

@@ -16,12 +16,10 @@ type chosenStep struct {
 	timeline.Row
 	Input, Result string // for people
 	Failure       *history.Failure
-	Rewind        string // the URL of the rewind from here, if that is possible
 	Err           error
 
-	key     string // changes with what is shown
-	final   bool   // only a rewind can change it
-	removed bool   // by a rewind, so another step may have its ID
+	key   string // changes with what is shown
+	final bool   // only a rewind can change it
 }
 
 // placeOf returns the position by which a row is chosen. An awaited event will get a later one than all others have.
@@ -32,13 +30,28 @@ func placeOf(t timeline.Timeline, r timeline.Row) int {
 	return r.From
 }
 
-// Place is [placeOf] for templates.
-func (p *past) Place(r timeline.Row) int { return placeOf(p.Timeline, r) }
-
 // IsChosen reports whether the pane shows a row.
 func (p *past) IsChosen(r timeline.Row) bool {
 	s := p.Step
 	return s != nil && r.Count == 1 && s.From == r.From && s.Task == r.Task && s.Name == r.Name && s.State == r.State
+}
+
+// Choose returns the URL of this view with a step in the pane.
+func (v *visit) Choose(p *past, r timeline.Row) string {
+	return v.With("step", placeOf(p.Timeline, r), "task", r.Task, "called", r.Name)
+}
+
+// MayRerun reports whether the timeline offers rewinds.
+func (v *visit) MayRerun() bool {
+	return v.execution() == "" && (v.Visitor == nil || v.Visitor.MayOperate)
+}
+
+// RerunFrom returns the URL of the rewind from a step; empty if there is none.
+func (v *visit) RerunFrom(r timeline.Row) string {
+	if r.Step == nil || !v.MayRerun() {
+		return ""
+	}
+	return v.To("act", "action", history.Rewind, "id", v.id(), "from", *r.Step)
 }
 
 // loadStep returns the chosen step; nil if there is none. The choice of an awaited event passes to the one that arrives.
@@ -68,7 +81,6 @@ func (v *visit) loadStep(ctx context.Context, t timeline.Timeline, execution his
 	s.key = fmt.Sprint(execution, s.From, s.State)
 	if old := v.past; old != nil && old.Step != nil && old.Step.key == s.key && old.Step.final {
 		s.Input, s.Result, s.Failure, s.final = old.Step.Input, old.Step.Result, old.Step.Failure, true
-		s.removed = old.Step.removed
 	} else if placeOf(t, s.Row) == s.From {
 		s.Err = s.read(ctx, v)
 		if err := v.stillShows(ctx, execution); err != nil {
@@ -76,18 +88,6 @@ func (v *visit) loadStep(ctx context.Context, t timeline.Timeline, execution his
 		}
 	}
 	return s, nil
-}
-
-// offerRewind asks whether the failed instance can go back to the step.
-func (s *chosenStep) offerRewind(ctx context.Context, v *visit) error {
-	if expired := s.Kind == timeline.Timer && s.State == timeline.Done; s.removed || s.Task == history.NoID || s.State != timeline.Failed && !expired {
-		return nil
-	}
-	p, err := v.client.Preview(ctx, v.id(), history.Change{Action: history.Rewind, Guard: &history.Guard{From: fmt.Sprint(s.Task)}})
-	if p.Plan != nil && !slices.Contains(p.Plan.Objections, history.ObjectionFrom) {
-		s.Rewind = v.rewindDialog(v.id()).With("from", s.Task)
-	}
-	return err
 }
 
 var errOtherExecution = errors.New("the instance has just begun another execution; choose the step again")
@@ -135,7 +135,7 @@ func (s *chosenStep) readRemoved(rewound history.Event) error {
 			s.end(*removed.Outcome)
 		}
 	}
-	s.final, s.removed = err == nil, true
+	s.final = err == nil
 	return err
 }
 

@@ -17,6 +17,14 @@ type bar struct {
 	panicked *history.Failure
 }
 
+// attemptCount returns the number of the newest attempt that was drawn; 0 if there is none.
+func (b *bar) attemptCount() int {
+	if b.number == 0 {
+		return 0
+	}
+	return b.earlierAttempts + b.number
+}
+
 // draw adds a segment that lasts until the given time.
 func (b *bar) draw(s Segment, until time.Time) {
 	s.Begin = b.at

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -17,17 +18,20 @@ var phases = [...]string{Queued, Running, Failed, BackOff, Waiting}
 // Builder makes a [Timeline]. Add the whole history, then what is pending or untaken, and then call Finish. It is
 // not safe for concurrent use.
 type Builder struct {
-	query  Query
-	result Timeline
-	rows   folder
-	totals [len(phases)]time.Duration
-	covers [len(phases)]cover
-	inbox  messages
-	open   map[int32]*step
-	work   int // open steps that are no timers
+	query   Query
+	result  Timeline
+	rows    folder
+	totals  [len(phases)]time.Duration
+	covers  [len(phases)]cover
+	inbox   messages
+	rewinds rewinds
+	open    map[int32]*step
+	work    int // open steps that are no timers
 	// episode is the time of the newest episode. idle is since when the code had nothing but timers and events
 	// to wait for before that; zero: it had more.
 	episode, idle time.Time
+	before        time.Time // the episode before the newest
+	endsChildren  bool      // the run was terminated with its children
 	scratch       []Segment
 }
 
@@ -35,6 +39,10 @@ type Builder struct {
 type step struct {
 	subject
 	task            int32
+	firstTry        int32 // the decision by which a rewind names it; [history.NoID]: none can
+	undoes          string
+	lasts           bool // an event of its own ends it
+	again, kept     bool // it began after a rewind; it has its outcome from before that
 	position        int
 	begin           time.Time
 	rewound         time.Time // when it began again; zero: it did not
@@ -58,6 +66,12 @@ type Pending struct {
 	Panic   *history.Failure
 }
 
+// Awaited is an event that the code waits for.
+type Awaited struct {
+	Name  string
+	Since time.Time
+}
+
 // NewBuilder returns a builder for a history with the given number of events.
 func NewBuilder(q Query, events int) *Builder {
 	return &Builder{query: q, rows: newFolder(q, events), open: make(map[int32]*step), result: Timeline{Open: true}}
@@ -73,9 +87,17 @@ func (b *Builder) Add(e history.Event) {
 	}
 	switch body := e.Body.(type) {
 	case history.OrchestratorStarted:
-		if b.idle, b.episode = b.episode, e.Time; b.work > 0 {
+		if b.before, b.idle, b.episode = b.episode, b.episode, e.Time; b.work > 0 {
 			b.idle = time.Time{}
 		}
+		if !b.rewinds.last.IsZero() {
+			note, _ := e.Note() // without it, a kept failure shows as a new one
+			b.rewinds.choose(note.Guard)
+		}
+	case *history.ExecutionSuspended, *history.ExecutionResumed: // the code has had no turn
+		b.episode = b.before
+	case *history.ExecutionTerminated:
+		b.endsChildren = b.endsChildren || body.Recurse
 	case *history.ExecutionStarted:
 		t.Begin = e.Time
 	case *history.ExecutionCompleted:
@@ -91,11 +113,7 @@ func (b *Builder) Add(e history.Event) {
 		b.abandon(body.TaskID, body.Attempts)
 		b.settle(e)
 	case *history.ExecutionRewound:
-		b.addRemoved(e)
-		for task, s := range b.open {
-			s.rewound = e.Time
-			s.rewind(task, body)
-		}
+		b.addRewind(e, body)
 	default:
 		b.begin(e)
 		b.settle(e)
@@ -121,27 +139,35 @@ func (b *Builder) AddUntaken(e history.Event) {
 	b.settle(e)
 }
 
-// Finish returns the timeline. awaited are the names of the events that the code waits for.
-func (b *Builder) Finish(now time.Time, awaited []string) Timeline {
+// Finish returns the timeline.
+func (b *Builder) Finish(now time.Time, awaited []Awaited) Timeline {
 	t, state := &b.result, Canceled
 	if t.Open {
 		t.End, state = later(t.End, now), Open
 	}
 	for _, s := range b.open {
-		b.end(s, state, history.Event{Time: t.End})
+		if t.Open || s.kind == Child && b.endsChildren {
+			b.end(s, state, history.Event{Time: t.End})
+		} else {
+			b.end(s, s.stateIfLeft(), history.Event{Time: t.End})
+		}
 	}
+	b.endRemoved()
 	for _, s := range b.inbox.updates {
 		s.update = t.Open // after the end, nothing tells whether the code had taken it
 		b.end(s, state, history.Event{Time: t.End})
 	}
 	t.Rows = b.rows.finish()
 	if t.Open && b.selects(t.Events) {
-		for _, name := range awaited[:min(len(awaited), maxAwaited)] {
-			s := &step{subject: subject{Event, name, ""}, task: history.NoID, position: t.Events, begin: b.episode}
+		for _, a := range awaited[:min(len(awaited), maxAwaited)] {
+			s := &step{subject: subject{Event, a.Name, ""}, task: history.NoID, firstTry: history.NoID, position: t.Events, begin: a.Since}
 			s.rows[0] = newRow(s)
 			b.end(s, Open, history.Event{Time: t.End})
 			t.Rows = append(t.Rows, *s.rows[0])
 		}
+	}
+	if b.rows.steps <= fewSteps {
+		t.Slowest, t.Retried, t.RetriedSteps = nil, nil, 0
 	}
 	passWaitsOn(t.Rows)
 	limitSegments(t.Rows)
@@ -174,15 +200,12 @@ func (b *Builder) selects(position int) bool {
 
 // begin adds the step that an event begins, if any.
 func (b *Builder) begin(e history.Event) {
-	what, lasts := begunBy(e.Body)
+	what, _ := begunBy(e.Body)
 	if what.kind == "" {
 		return
 	}
 	what.nameTimer(e)
-	s := &step{subject: what, task: e.ID, position: b.result.Events, begin: e.Time}
-	if scheduled, ok := e.Body.(*history.TaskScheduled); ok {
-		s.earlierAttempts = int(scheduled.Earlier)
-	}
+	s := b.newStep(what, e)
 	// A history does not say when a wait for an event began. The idle time before the event comes closest.
 	if e.ID == history.NoID && !b.idle.IsZero() {
 		s.begin, b.idle = earlier(b.idle, e.Time), time.Time{}
@@ -193,13 +216,49 @@ func (b *Builder) begin(e history.Event) {
 	if waitsForReply := b.inbox.add(s, e); waitsForReply {
 		return
 	}
-	if !lasts {
+	switch {
+	case s.lasts:
+		if b.open[e.ID] = s; s.kind != Timer {
+			b.work++
+		}
+	case s.kind == Child: // it is detached
+		b.end(s, Unawaited, e)
+	default:
 		b.end(s, Done, e)
-		return
 	}
-	if b.open[e.ID] = s; s.kind != Timer {
-		b.work++
+}
+
+// newStep returns the step that an event begins at the present position.
+func (b *Builder) newStep(what subject, e history.Event) *step {
+	s := &step{subject: what, task: e.ID, firstTry: e.ID, position: b.result.Events, begin: e.Time, again: !b.rewinds.last.IsZero()}
+	_, s.lasts = begunBy(e.Body)
+	note, _ := e.Note() // it only adds details
+	if note.Undo != nil {
+		s.undoes = cmp.Or(note.Undo.Step, "a step")
 	}
+	switch body := e.Body.(type) {
+	case *history.TaskScheduled:
+		s.earlierAttempts, s.firstTry = int(body.Earlier), e.ID-body.SinceFirst
+	case *history.LocalTaskRun:
+		if note.Local != nil {
+			s.firstTry -= note.Local.SinceFirst
+		}
+	case *history.TimerCreated:
+		if body.Step != nil {
+			s.firstTry = history.NoID
+		}
+	case *history.EntityLockRequested, *history.PlaceRequested:
+		s.firstTry = history.NoID
+	}
+	return s
+}
+
+// stateIfLeft returns the state of a step whose outcome the run does not get.
+func (s *step) stateIfLeft() string {
+	if s.kind == Child || s.kind == Entity {
+		return Unawaited
+	}
+	return Canceled
 }
 
 // settle ends the step that an event ends, if any.
@@ -210,7 +269,9 @@ func (b *Builder) settle(e history.Event) {
 		if task, ok = canceledBy(e.Body); !ok {
 			return
 		}
-		state = Canceled
+		if state = Canceled; e.Body.Kind() == history.KindEntityOperationCanceled { // the entity is not told
+			state = Unawaited
+		}
 	}
 	if s := b.take(task); s != nil {
 		b.end(s, state, e)
@@ -235,6 +296,9 @@ func (b *Builder) take(task int32) *step {
 }
 
 func (b *Builder) end(s *step, state string, outcome history.Event) {
+	if state != Canceled {
+		outcome = b.rewinds.keep(s, outcome)
+	}
 	if s.obeyed(outcome.Body) {
 		state = Canceled
 	} else if history.FailureIn(outcome.Body) != nil {
@@ -273,6 +337,7 @@ func (b *Builder) record(drawn *bar, state string) {
 		b.totals[i] += min(s.End.Sub(s.Begin), math.MaxInt64-b.totals[i]) // 30,000 steps of four days would overflow
 		b.covers[i].add(s.Begin, s.End)
 	}
+	b.result.addOutlier(drawn, state)
 	for _, r := range drawn.rows {
 		if r != nil {
 			r.add(drawn, state)

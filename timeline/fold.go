@@ -3,6 +3,8 @@ package timeline
 import (
 	"slices"
 	"sort"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 const (
@@ -22,18 +24,26 @@ type folder struct {
 
 	steps          int
 	single, folded []*Row
-	part           int
-	byName         map[subject]*Row // of the present part; the keys have no target
+	byName         []map[foldKey]*Row // for each part
+}
+
+// foldKey is the same for the steps that share a row.
+type foldKey struct {
+	kind, name string
+	undo       bool
 }
 
 func newFolder(q Query, events int) folder {
-	f := folder{from: max(q.From, 1), width: minWidth, parts: 1, byName: make(map[subject]*Row)}
+	f := folder{from: max(q.From, 1), width: minWidth, parts: 1}
 	if q.To > 0 {
 		events = min(events, q.To)
 	}
 	if span := events - f.from; q != (Query{}) && span > 0 {
 		f.width = max(span/maxParts+1, minWidth)
 		f.parts = span/f.width + 1
+	}
+	for range f.parts {
+		f.byName = append(f.byName, make(map[foldKey]*Row))
 	}
 	return f
 }
@@ -45,28 +55,30 @@ func (f *folder) place(s *step) [2]*Row {
 		single = newRow(s)
 		f.single = append(f.single, single)
 	}
-	if part := min((s.position-f.from)/f.width, f.parts-1); part != f.part {
-		f.part = part
-		clear(f.byName)
-	}
-	key := subject{kind: s.kind, name: s.name}
+	byName := f.byName[min((s.position-f.from)/f.width, f.parts-1)]
+	key := foldKey{s.kind, s.name, s.undoes != ""}
 	if s.kind == Lock {
 		key.name = "locks" // each is named after its entities
 	}
-	if f.byName[key] == nil && len(f.byName) >= stepRows/f.parts-1 {
-		key = subject{kind: Mixed, name: "other steps"}
+	if byName[key] == nil && len(byName) >= stepRows/f.parts-1 {
+		key = foldKey{kind: Mixed, name: "other steps"}
 	}
-	r := f.byName[key]
+	r := byName[key]
 	if r == nil {
 		r = newRow(s)
-		f.byName[key], f.folded = r, append(f.folded, r)
+		byName[key], f.folded = r, append(f.folded, r)
 		return [2]*Row{single, r}
 	}
 	if r.Count++; r.Count == 2 {
-		r.Kind, r.Name, r.OmittedAttempts = key.kind, shorten(key.name, shortBytes), 0
+		r.Kind, r.Name, r.OmittedAttempts, r.Attempts, r.Step, r.Kept = key.kind, shorten(key.name, shortBytes), 0, 0, nil, false
 		r.Segments = r.Segments[len(r.Segments)-r.Failed:] // a failed step ends with its failure
 	}
-	r.To, r.Begin = s.position, earlier(r.Begin, s.begin)
+	if !key.undo {
+		r.Undoes = ""
+	} else if r.Undoes != shorten(s.undoes, shortBytes) {
+		r.Undoes = "several steps"
+	}
+	r.From, r.To, r.Begin = min(r.From, s.position), max(r.To, s.position), earlier(r.Begin, s.begin)
 	return [2]*Row{single, r}
 }
 
@@ -86,15 +98,19 @@ func (f *folder) finish() (rows []Row) {
 		}
 		rows = append(rows, *r)
 	}
+	slices.SortStableFunc(rows, func(a, b Row) int { return a.From - b.From }) // removed steps were placed last
 	return rows
 }
 
 func newRow(s *step) *Row {
-	return &Row{Kind: s.kind, Name: shorten(s.name, shortBytes), Task: s.task, From: s.position, To: s.position, Count: 1, Begin: s.begin}
+	return &Row{
+		Kind: s.kind, Name: shorten(s.name, shortBytes), Undoes: shorten(s.undoes, shortBytes), Task: s.task,
+		From: s.position, To: s.position, Count: 1, Begin: s.begin,
+	}
 }
 
 // byWeight orders the states. A folded row has the last of them that any of its steps has.
-var byWeight = []string{Canceled, Done, Skipped, Untaken, Failed, Open}
+var byWeight = []string{Canceled, Done, Unawaited, Skipped, Untaken, Failed, Open}
 
 // weigh takes the state of one of the row's steps.
 func (r *Row) weigh(state string) {
@@ -114,7 +130,11 @@ func (r *Row) add(b *bar, state string) {
 	if r.End = later(r.End, b.end); state == Failed {
 		r.Failed++
 	}
-	if r.Count == 1 {
+	if r.Begin = earlier(r.Begin, b.begin); r.Count == 1 {
+		r.Begin, r.Kept, r.Attempts = b.begin, b.kept, b.attemptCount()
+		if b.firstTry != history.NoID && (b.kind != Timer || state == Done) {
+			r.Step = new(b.firstTry)
+		}
 		r.Segments, r.OmittedAttempts, r.Panic = slices.Clone(b.segments), b.omitted, b.panicked
 	} else if state == Failed && r.Failed < fewestSegments {
 		r.Segments = append(r.Segments, b.segments[len(b.segments)-1])

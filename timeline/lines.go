@@ -58,6 +58,7 @@ type Pager struct {
 	query    LineQuery
 	page     Lines
 	position int
+	rewound  time.Time // the last rewind so far
 	open     map[int32]topic
 	omitted  [][2]int // for each line: the positions of its step and of its event, if their payloads were omitted
 }
@@ -67,8 +68,9 @@ type topic struct {
 	subject
 	task    int32
 	input   string
-	omitted int   // the position of the event with the input, if that was omitted
-	earlier int32 // attempts that the code made before
+	omitted int       // the position of the event with the input, if that was omitted
+	earlier int32     // attempts that the code made before
+	rewound time.Time // the last rewind before its decision; zero: none
 }
 
 // NewPager returns a pager that needs the history from its first event.
@@ -137,7 +139,7 @@ func (p *Pager) Page() Lines { return p.page }
 func (p *Pager) follow(e history.Event) topic {
 	if what, lasts := begunBy(e.Body); what.kind != "" {
 		what.nameTimer(e)
-		t := topic{subject: what, task: e.ID, input: shorten(history.PayloadOf(e.Body), longBytes), omitted: p.positionIfOmitted(e)}
+		t := topic{subject: what, task: e.ID, input: shorten(history.PayloadOf(e.Body), longBytes), omitted: p.positionIfOmitted(e), rewound: p.rewound}
 		if scheduled, ok := e.Body.(*history.TaskScheduled); ok {
 			t.earlier = scheduled.Earlier
 		}
@@ -147,6 +149,7 @@ func (p *Pager) follow(e history.Event) topic {
 		return t
 	}
 	if rewound, ok := e.Body.(*history.ExecutionRewound); ok {
+		p.rewound = e.Time
 		for task, t := range p.open {
 			t.rewind(task, rewound)
 			p.open[task] = t
@@ -183,6 +186,9 @@ func lineOf(position int, e history.Event, about topic) Line {
 	l := Line{
 		Position: position, Time: e.Time, Text: shorten(textOf(e.Body, about), 3*shortBytes),
 		Target: about.target, Input: about.input, Failure: failureText(e.Body, longBytes),
+	}
+	if _, ends := history.OutcomeOf(e.Body); ends && e.Time.Before(about.rewound) {
+		l.Text += ", kept from before the rewind"
 	}
 	switch b := e.Body.(type) {
 	case *history.ExecutionStarted:

@@ -30,8 +30,10 @@ const (
 	Done     = "done"
 	Failed   = "failed"
 	Canceled = "canceled"
-	Untaken  = "untaken" // an event or update that has arrived, and that the code has not taken
-	Skipped  = "skipped" // an event that the code could not use; the Error of its segment says why
+	// Unawaited is a child or an operation that goes on without the run. Only its own status tells whether it has ended.
+	Unawaited = "unawaited"
+	Untaken   = "untaken" // an event or update that has arrived, and that the code has not taken
+	Skipped   = "skipped" // an event that the code could not use; the Error of its segment says why
 )
 
 // Phases of segments, besides [Failed].
@@ -60,6 +62,11 @@ type Timeline struct {
 	Rows []Row `json:"rows,omitempty"`
 	// Totals add up the phases of the selected steps.
 	Totals []Total `json:"totals,omitempty"`
+	// Slowest are the five steps that took longest, without timers and events. Retried are the five with the most attempts,
+	// of RetriedSteps with more than one. They are only set if more than 20 steps are selected.
+	Slowest      []Row `json:"slowest,omitempty" msgpack:",omitempty"`
+	Retried      []Row `json:"retried,omitempty" msgpack:",omitempty"`
+	RetriedSteps int   `json:"retriedSteps,omitempty" msgpack:",omitempty"`
 
 	// The other fields are about the whole history, whatever the query.
 
@@ -78,13 +85,21 @@ type Row struct {
 	Target history.InstanceID `json:"target,omitempty"`
 	// Task is the ID of the first step's decision; [history.NoID] for what has arrived.
 	Task int32 `json:"task"`
+	// Step is the number by which a rewind names a single step. Nil: no rewind can begin here.
+	Step *int32 `json:"step,omitempty" msgpack:",omitempty"`
+	// Undoes is what a saga undoes with the steps.
+	Undoes string `json:"undoes,omitempty" msgpack:",omitempty"`
+	// Kept is set if a single step has got its outcome from before a rewind. It ran once, at the time that the row shows.
+	Kept bool `json:"kept,omitempty" msgpack:",omitempty"`
+	// Attempts is the number of the newest attempt of a single activity.
+	Attempts int `json:"attempts,omitempty" msgpack:",omitempty"`
 	// From and To are the positions at which the first and the last step begin. As a [Query], they divide a
 	// folded row.
 	From   int `json:"from"`
 	To     int `json:"to"`
 	Count  int `json:"count"`
 	Failed int `json:"failed"`
-	// State of a folded row is the first of open, failed, untaken, skipped, done and canceled that any step has.
+	// State of a folded row is the first of open, failed, untaken, skipped, unawaited, done and canceled that any step has.
 	State string    `json:"state"`
 	Begin time.Time `json:"begin"`
 	End   time.Time `json:"end"`

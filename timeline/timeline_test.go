@@ -88,7 +88,7 @@ func checkRows(t *testing.T, rows []Row, want string) {
 }
 
 func TestSteps(t *testing.T) {
-	got := order().builder(Query{}).Finish(at(99), []string{"late"})
+	got := order().builder(Query{}).Finish(at(99), []Awaited{{"late", at(0)}})
 	checkRows(t, got.Rows, `
 activity charge done | 0-1 queued#1 | 1-2 failed#1 a busy | 2-6 back-off#1 | 6-7 queued#2 | 7-9 running#2 b
 timer timer canceled | 9-20 waiting
@@ -115,7 +115,7 @@ func TestOpenSteps(t *testing.T) {
 	b.AddPending(2, Pending{Number: 1}, at(10))
 	b.AddUntaken(history.Event{Time: at(4), Body: &history.TaskFailed{TaskID: 3, Failure: declined, Attempts: []history.Attempt{failedAttempt(1, 1, 99)}}})
 	b.AddUntaken(history.Event{Time: at(4), Body: &history.TaskCompleted{TaskID: 4, Attempts: []history.Attempt{{Number: 1, Took: time.Hour}}}})
-	checkRows(t, b.Finish(at(10), []string{"go"}).Rows, `
+	checkRows(t, b.Finish(at(10), []Awaited{{"go", at(0)}}).Rows, `
 activity t open | 0-1 failed#1 a busy | 1-10 back-off#1
 activity t open | 0-5 waiting | 5-6 failed#5 a busy | 6-8 back-off#5 | 8-10 running#6 b | omitted 4
 activity t open | 0-10 queued#3
@@ -209,7 +209,7 @@ func checkSegments(t *testing.T, r Row, attempts int) {
 // Steps that wait at the same time count once in the elapsed time.
 func TestTotalsStayWithinTheRun(t *testing.T) {
 	b := started().decide(slices.Repeat([]history.Body{&history.TimerCreated{}}, 400)...).builder(Query{})
-	if got := b.Finish(at(600), []string{"approved", "rejected"}).Totals; !slices.Equal(got, []Total{{Waiting, 402 * 10 * time.Minute, 10 * time.Minute}}) {
+	if got := b.Finish(at(600), []Awaited{{"approved", at(0)}, {"rejected", at(0)}}).Totals; !slices.Equal(got, []Total{{Waiting, 402 * 10 * time.Minute, 10 * time.Minute}}) {
 		t.Error(got)
 	}
 	b = started().decide(slices.Repeat([]history.Body{&history.TimerCreated{}}, 400)...).builder(Query{})

@@ -67,8 +67,8 @@ func TestDecide(t *testing.T) {
 	eval[bool](b, "delete Navigator.prototype.clipboard") // as without HTTPS
 	b.copies(`{"item":"lamp","cents":4200}`)
 	for _, step := range []struct{ control, selector, text, picture string }{
-		{label.Name(), "#step", "Rewind from here", "failed-step"},
-		{"Rewind from here…", "#plan", "unless the code asks for it again", "rewind-from"},
+		{label.Name(), "#step", "Rerun from here", "failed-step"},
+		{"Rerun from here…", "#plan", "unless the code asks for it again", "rewind-from"},
 		{"Rewind", "#why", "Let it run again", "unclaimed"},
 		{"Let it run again…", "#decided", label.Name(), "decide"},
 		{"Decide", "#why", "4690", "decision"},

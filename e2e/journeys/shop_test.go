@@ -91,6 +91,7 @@ func bind(r *reprise.Registry) {
 	bindQuotes(r)
 	bindChat(r)
 	bindCheckout(r)
+	bindTour(r)
 }
 
 func inTurn(o *reprise.Orchestration, input string, steps ...reprise.Activity[string, none]) error {

@@ -35,7 +35,11 @@ func (l *Leader) Timeline(ctx context.Context, req api.TimelineRequest) (t timel
 			})
 		}
 		b.MarkUntaken(x.record.Untaken, int(x.record.Buffered))
-		t = b.Finish(now, x.record.Awaits)
+		var awaited []timeline.Awaited
+		for i, name := range x.record.Awaits {
+			awaited = append(awaited, timeline.Awaited{Name: name, Since: x.record.AwaitsSince(i)})
+		}
+		t = b.Finish(now, awaited)
 		return err
 	})
 	return t, err

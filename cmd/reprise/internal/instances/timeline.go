@@ -92,6 +92,17 @@ func timelineTable(t timeline.Timeline) string {
 	if len(totals) > 0 {
 		cli.Printf(&b, "\nAll steps together: %s\n", strings.Join(totals, ", "))
 	}
+	for _, r := range t.Slowest {
+		position, step, _ := rowCells(r)
+		cli.Printf(&b, "Slow: %s at position %s took %v\n", step, position, r.End.Sub(r.Begin).Round(time.Millisecond))
+	}
+	for _, r := range t.Retried {
+		position, step, _ := rowCells(r)
+		cli.Printf(&b, "Retried: %s at position %s had %d attempts\n", step, position, r.Attempts)
+	}
+	if more := t.RetriedSteps - len(t.Retried); more > 0 {
+		cli.Printf(&b, "Retried: %d more\n", more)
+	}
 	return b.String()
 }
 
@@ -111,6 +122,9 @@ func rowCells(r timeline.Row) (position, step, state string) {
 		}
 	case r.Task != history.NoID:
 		step += fmt.Sprintf(" #%d", r.Task)
+	}
+	if state += cli.Suffix(", undoes ", r.Undoes); r.Kept {
+		state += ", kept from before the rewind"
 	}
 	if r.OmittedAttempts > 0 {
 		state += fmt.Sprintf(" (attempts not shown: %d)", r.OmittedAttempts)
