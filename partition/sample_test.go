@@ -253,3 +253,15 @@ func TestRecentRunsReachOldStepsThatKeepFailing(t *testing.T) {
 		t.Errorf("the oldest of %d runs is %+v, want one that fails at its first step", len(runs.Recent), last)
 	}
 }
+
+// Updates give a run turns, and do not shorten its wait.
+func TestLongWaitForALockOfABusyRun(t *testing.T) {
+	c := newCrowd(t)
+	c.add(1, "order", "", func(s Store, a Address, r *Record) {
+		r.Sections, r.Updated = 1, at(9999)
+		s.Set(sectionKey(a, 0), (&Section{LockSet: []history.InstanceID{"@a@1"}, Since: at(5)}).Encode())
+	})
+	if got := c.overview().Troubles; len(got) != 1 || got[0].Kind != history.TroubleLock || !got[0].Oldest.Equal(at(5)) {
+		t.Errorf("%+v", got)
+	}
+}
