@@ -213,7 +213,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		}
 		setTags(s, a, r, t.Episode.Tags)
 		r.noteUntaken(t)
-		r.setAwaits(t)
+		setAwaits(r, t)
 		if err := setRetries(s, a, r, t.Episode.Retries); err != nil {
 			return fx, err
 		}

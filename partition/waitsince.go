@@ -24,7 +24,7 @@ func (t Turn) beginOfWaits() time.Time {
 
 // setAwaits notes the events and updates for which the code waits after a turn. A wait goes on unless the code has taken
 // such a message. The record must have the skipped events of the turn.
-func (r *Record) setAwaits(t Turn) {
+func setAwaits(r *Record, t Turn) {
 	var events, updates []string // that were taken
 	for _, m := range t.Messages {
 		switch b := m.Event.Body.(type) {
@@ -68,17 +68,17 @@ func (r *Record) AwaitsSince(i int) time.Time {
 func (r *Record) HandlesSince(i int) time.Time { return r.AwaitsSince(len(r.Awaits) + i) }
 
 // NoteParked is called before [Park]. The time stays through all tries with other code, until a turn is recorded.
-func (r *Record) NoteParked(now time.Time) {
+func NoteParked(r *Record, now time.Time) {
 	if r.parkedSince.IsZero() {
 		r.parkedSince = now
 	}
 }
 
 // ParkedSince returns since when a parked instance has had no turn.
-func (r *Record) ParkedSince() time.Time { return r.orUpdated(r.parkedSince) }
+func (r *Record) ParkedSince() time.Time { return orUpdated(r, r.parkedSince) }
 
 // orUpdated returns the begin of a wait, or a later time if none is stored.
-func (r *Record) orUpdated(since time.Time) time.Time {
+func orUpdated(r *Record, since time.Time) time.Time {
 	if since.IsZero() {
 		return r.Updated
 	}
@@ -95,7 +95,7 @@ func waitsForEntitySince(s Reader, a Address, r *Record, w history.Wait) (since 
 	left := maxWaitRows
 	note := func(target history.InstanceID, began time.Time) bool {
 		if left--; string(target) == w.Target {
-			since = r.orUpdated(began)
+			since = orUpdated(r, began)
 		}
 		return since.IsZero() && left > 0
 	}

@@ -173,7 +173,7 @@ func (pk *parking) parkAs(in *loadedInstance, p partition.Parked, programs []str
 		all = append(append([]*message(nil), in.job.messages...), in.messages...)
 	}
 	if pk.cfg.formatLevel() >= partition.WaitsLevel {
-		in.record.NoteParked(pk.now)
+		partition.NoteParked(in.record, pk.now)
 	}
 	if err := partition.Park(&pk.state, in.addr, in.record, p, tried, inboxMessages(all), pk.now); err != nil {
 		return err
