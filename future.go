@@ -312,7 +312,23 @@ func (f *future) end(err error, reason string) {
 // and the errors joined by errors.Join. The value of a failed future is zero.
 //
 //	quotes, err := reprise.All(o, Quote.Start(o, "A"), Quote.Start(o, "B"))
+//
+// All declares the calls independent that were started since the last wait. So a rewind runs those that have failed
+// again without a decision. Do not pass it a call together with its fallback.
 func All[T any](o *Orchestration, fs ...Future[T]) ([]T, error) {
+	if len(fs) > 1 && !o.h.Quiet() {
+		steps := make([]int32, 0, len(fs))
+		for _, f := range fs {
+			if f := f.of(o); f.begun && !f.done {
+				steps = append(steps, f.taskID)
+			}
+		}
+		o.h.DeclareIndependent(steps)
+	}
+	return awaitAll(o, fs)
+}
+
+func awaitAll[T any](o *Orchestration, fs []Future[T]) ([]T, error) {
 	if o = o.here(); !o.hasOldRules() && o.scope.whyNoMessage() == nil {
 		all := futuresOf(o, fs)
 		listen(all...)
@@ -348,20 +364,23 @@ type Limit int
 //
 // If an item needs several steps, start a sub-orchestration for it, or use coroutines and
 // a [Semaphore].
+//
+// Map declares its items independent, like [All].
 func Map[In, Out any](o *Orchestration, items []In, limit Limit, start func(o *Orchestration, item In) Future[Out]) ([]Out, error) {
 	if limit < 1 {
 		return nil, fmt.Errorf("map: the limit is %d; it must be at least 1", limit)
 	}
 	pending, scope := 0, o.here().scope
 	fs := make([]Future[Out], len(items))
+	var group engine.Group
 	for i, item := range items {
 		o.wait(func() bool { return pending < int(limit) || scope.err != nil })
-		fs[i] = start(o, item)
+		o.h.AsItem(&group, i, func() { fs[i] = start(o, item) })
 		if f := fs[i].of(o); !f.done {
 			listen(f) // All takes each message
 			pending++
 			f.waiters = append(f.waiters, func() { pending-- })
 		}
 	}
-	return All(o, fs...)
+	return awaitAll(o, fs)
 }

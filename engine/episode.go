@@ -157,10 +157,12 @@ func (x *Execution) decide(body history.Body) (int32, bool) {
 			return 0, false
 		}
 		x.annotate(&e)
+		x.noteItems(&e)
 		x.replay.cursor++
 	} else {
 		x.annotate(&e)
 		x.inputs.nameBuild(&e)
+		x.noteItems(&e)
 		x.decided = append(x.decided, e)
 		x.growth.add(len(history.PayloadOf(body)) + len(e.Extra))
 	}

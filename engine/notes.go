@@ -23,7 +23,8 @@ type SagaStep struct {
 type purpose struct {
 	does   *SagaStep
 	undoes *history.UndoNote
-	branch any // see [Handle.AsBranch]
+	branch any   // see [Handle.AsBranch]
+	item   *item // see [Handle.AsItem]
 	// undoneKey is that of the step that it undoes; it may be nil.
 	undoneKey *stepKey
 }
@@ -98,7 +99,7 @@ func (h *Handle) Do(start func()) *SagaStep {
 	h.checkUse("start something")
 	step := &SagaStep{earlierReads: h.x.notes.earlierReads}
 	h.x.notes.inSaga = true
-	h.x.with(purpose{does: step, undoes: h.x.current.purpose.undoes, branch: h.Branch()}, start)
+	h.x.with(purpose{does: step, undoes: h.x.current.purpose.undoes, branch: h.Branch(), item: h.x.current.purpose.item}, start)
 	return step
 }
 
@@ -127,7 +128,7 @@ func (u Undoing) Undo(step *SagaStep, what string, undo func()) {
 			note.DatedFrom = reads[0]
 		}
 	}
-	u.x.with(purpose{undoes: note, branch: u.x.current.purpose.branch, undoneKey: key}, undo)
+	u.x.with(purpose{undoes: note, branch: u.x.current.purpose.branch, item: u.x.current.purpose.item, undoneKey: key}, undo)
 }
 
 func (x *Execution) with(p purpose, fn func()) {

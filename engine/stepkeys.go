@@ -207,13 +207,16 @@ func (ks *Keys) keyLocalPause() {
 // keyLocalRun is called for the decision that records an attempt.
 func (ks *Keys) keyLocalRun() {
 	task, step := ks.x.notes.local, ks.x.current.purpose.does
-	key := task.Key
+	key, settled := task.Key, task.call.settled != nil
 	if ks.x.replay.active && (step != nil || !ks.steps.ids.IsZero()) {
 		if note := ks.x.noteAt(ks.x.replay.cursor).Local; note != nil {
-			key = cmp.Or(note.Key, task.call.name)
+			key, settled = cmp.Or(note.Key, task.call.name), note.Settled
 		}
 	}
 	ks.giveKey(task, history.ParseStepKey(key))
+	if settled {
+		key = history.KeyThatMayHaveActed(key)
+	}
 	if step != nil {
 		step.key = stepKey{ks.x.self.Instance, key}
 	}

@@ -103,10 +103,10 @@ func (g *keptGroup) mayHaveActed() *keptGroup {
 	return g.acted
 }
 
-// restoreTime gives a step the input with which it may have acted, because its key stands for that. One that keeps an
-// unknown outcome needs it, too: a later rewind may run it again. d and input may be nil.
+// restoreTime gives a step its old input, because its key stands for that. One that keeps its outcome needs it, too: a later
+// rewind may run it again. d and input may be nil.
 func (d *keptDecision) restoreTime(input *history.Payload) {
-	if d != nil && input != nil && d.otherTime && (!d.Done || d.Unclear) {
+	if d != nil && input != nil && d.otherTime {
 		*input = d.Input
 	}
 }

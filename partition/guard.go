@@ -85,7 +85,7 @@ func (r *Record) Guard() *history.Guard {
 
 // guardOptions returns the options for the plan of a rewind.
 func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Options, error) {
-	options := rewind.Options{Choice: o.Undone, Guard: o.Guard.With(), OnWorker: r.Worker != nil, WasGuarded: r.guard != nil}
+	options := rewind.Options{Choice: o.Undone, Guard: o.Guard.With(), OnWorker: r.Worker != nil}
 	options.KeepsCancellation = !o.WithParent
 	if r.guard == nil {
 		return options, nil

@@ -119,6 +119,7 @@ func (g *guarded) intercept(e history.Event) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	g.r.claim(&kept{Mark: m})
 	g.r.claimCheck(m, e.ID)
 	return g.holdAs(e, m, intent.Target)
 }
@@ -164,7 +165,7 @@ func (g *guarded) hold(id int32, m *rewind.Mark, h holding) error {
 		inline = briefHeld
 	}
 	g.count(m, 1)
-	g.claims.Hold(m, id)
+	g.claims.Ask(m)
 	return keep(g, g.r, heldKey(g.a, heldGroup, id), k, inline)
 }
 

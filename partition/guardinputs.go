@@ -116,6 +116,9 @@ func (g *guarded) reuseLocal(next *history.NextLocal) error {
 		return err
 	}
 	if g.local = old.Mark; old.hasInput() {
+		if err := old.forOtherInput(); err != nil {
+			return err
+		}
 		old.Intent, old.Input, g.localIsDone = history.LocalIntent(next.Name, next.Digest), next.Input, old.isDone()
 		err = keepBeside(g, g.r, intentPrefix(g.a, old.Intent), keptID(key), *old, rows.UnsplitBytes)
 	}
@@ -129,10 +132,15 @@ func (g *guarded) reuse(p pair, old *kept) error {
 	g.r.claim(old)
 	g.r.claimCheck(old.Mark, p.id)
 	g.fx.again, g.reused = nil, true
+	key := cmp.Or(old.TaskKey, old.DoneKey) // for its undo
+	if !old.isDone() && old.Unclear {       // it keeps its failure, whatever is decided later
+		old.Outcome = history.EncodeEvents([]history.Event{arrivedEvent(g.t.Began, rewind.FailureOf(old.Mark.Step.Kind, p.id, oldFailure(old.Mark)))})
+	}
 	if old.Intent.Kind == history.KindTaskScheduled {
-		if g.fx.again = old; !old.isDone() && !old.Unclear { // otherwise only its key keeps it from acting twice
-			old.TaskKey = history.TaskKey(g.r.Execution, p.id)
+		if err := old.forOtherInput(); err != nil {
+			return err
 		}
+		g.fx.again = old
 		if _, err := continueTries(g, g.a, g.r, p.id, &history.TaskScheduled{}, old); err != nil { // its further tries get the same
 			return err
 		}
@@ -150,7 +158,22 @@ func (g *guarded) reuse(p pair, old *kept) error {
 		}
 		g.noteOldAnswer(e)
 	}
-	return returnOutcome(old, p.id, cmp.Or(old.TaskKey, old.DoneKey), g.fx)
+	return returnOutcome(old, p.id, key, g.fx)
+}
+
+// forOtherInput changes the key with which an activity would run again, now or after a further rewind.
+func (k *kept) forOtherInput() error {
+	unknown, err := k.hasUnclearKey()
+	if k.TaskKey == "" || err != nil {
+		return err
+	}
+	if k.isDone() {
+		if outcome, err := rows.DecodeEvent(k.Outcome); err != nil || history.FailureIn(outcome.Body) == nil {
+			return err
+		}
+	}
+	k.TaskKey = history.KeyForOtherInput(k.TaskKey, unknown)
+	return nil
 }
 
 // shownInputBytes bounds an input in a plan.

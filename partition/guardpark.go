@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -82,8 +81,10 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 	if err != nil {
 		return nil, err
 	}
-	if g.local != nil {
-		held = append(held, heldStep{math.MaxInt32, &kept{Mark: g.local, Held: &holding{}}})
+	held = g.withLocal(held)
+	overtaken, err := g.overtaken(held)
+	if err != nil {
+		return nil, err
 	}
 	var keys [][]byte
 	var marks, later []*rewind.Mark // later ones run again, and the code has not asked for them yet
@@ -116,10 +117,9 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 		}
 	}
 	for _, h := range held {
-		overtaken := g.claims.IsOvertaken(h.Mark, h.id, g.asksForMore(), g.choices)
 		m := *h.Mark
-		m.Again = m.Again || overtaken // a new step then takes the decisions for a failed one
-		t.Steps, marks = append(t.Steps, lines.Held(h.Mark, overtaken)), append(marks, &m)
+		m.Again = m.Again || overtaken[h.id] // a new step then takes the decisions for a failed one
+		t.Steps, marks = append(t.Steps, lines.Held(h.Mark, overtaken[h.id])), append(marks, &m)
 	}
 	slices.SortStableFunc(t.Steps, func(x, y history.PlannedStep) int { return cmp.Compare(uint32(x.Number), uint32(y.Number)) }) // new ones last
 	t.Unused = rewind.UnusedDecisions(more, marks)

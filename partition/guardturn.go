@@ -25,16 +25,21 @@ const (
 
 // begin is called before the decisions of a turn.
 func (g *guarded) begin() error {
-	g.claims.BeginTurn(g.r.LastID)
-	if slices.ContainsFunc(g.t.Messages, func(m *InboxMessage) bool { return isSent(m) && !g.isReturned(m) }) {
+	if g.claims.NeedsRecount() {
+		marks, err := readMarks(g, g.a, g.claims)
+		if err != nil {
+			return err
+		}
+		g.claims.Recount(marks, g.choices)
+	}
+	if slices.ContainsFunc(g.t.Messages, wakesCode) {
 		g.claims.Wake(g.r.LastID)
 	}
 	return deleteKept(g, g.r, impasseKey(g.a))
 }
 
-func isSent(m *InboxMessage) bool {
-	kind := m.Event.Body.Kind()
-	return kind == history.KindEventRaised || kind == history.KindUpdateRequested
+func wakesCode(m *InboxMessage) bool {
+	return rewind.IsSent(m.Event.Body) || m.Event.Body.Kind() == history.KindTimerFired
 }
 
 func (g *guard) isReturned(m *InboxMessage) bool { return m.Number != 0 && m.Number < g.firstNew }
@@ -45,9 +50,6 @@ func (g *guarded) finish() (goesOn bool, err error) {
 	now := local != nil || g.unsentBytes > maxUnsentBytes
 	if !now && g.hasNews() {
 		return true, g.setClock(g.held > 0)
-	}
-	if err := g.noteLocal(local); err != nil {
-		return false, err
 	}
 	if err := g.findLocal(local); err != nil {
 		return false, err
@@ -147,16 +149,18 @@ func (g *guarded) releaseAllowed(now bool) error {
 	if err != nil {
 		return err
 	}
-	ends, asksForMore := g.t.Episode.Completion() != nil, g.asksForMore()
+	found, err := g.overtaken(g.withLocal(all))
+	if err != nil {
+		return err
+	}
+	ends := g.t.Episode.Completion() != nil
 	keepsFailure := func(h heldStep) bool {
 		if m := h.Mark; !m.Again { // a standing decision must not fail steps that are really new
-			return h.Held.Episode < g.shown && m.Has(history.KeepFailure, g.choices) && g.claims.IsOvertaken(m, h.id, true, g.choices)
+			return h.Held.Episode < g.shown && m.Has(history.KeepFailure, g.choices) && found[h.id]
 		}
 		return h.Mark.KeepsFailure(g.choices)
 	}
-	overtaken := func(h heldStep) bool {
-		return !keepsFailure(h) && g.claims.IsOvertaken(h.Mark, h.id, asksForMore, g.choices)
-	}
+	overtaken := func(h heldStep) bool { return found[h.id] && !keepsFailure(h) }
 	onlyFailures := !now && slices.ContainsFunc(all, keepsFailure)
 	g.undecided = !ends && slices.ContainsFunc(all, overtaken)
 	waits := make(map[history.InstanceID]bool) // messages to one receiver keep their order
@@ -201,28 +205,32 @@ func (g *guarded) addEmptyTurn() {
 	g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, history.OrchestratorStarted{})})
 }
 
-// asksForMore reports whether the code asks for a step that it had not asked for before the rewind.
-func (g *guarded) asksForMore() bool {
-	local := g.t.Episode.NextLocal
-	return g.held > g.heldAgain || local != nil && len(local.Ref) == 0 && !local.Allowed
+// withLocal adds the next local activity to the held steps.
+func (g *guarded) withLocal(held []heldStep) []heldStep {
+	if g.local == nil {
+		return held
+	}
+	return append(slices.Clip(held), heldStep{math.MaxInt32, &kept{Mark: g.local, Held: &holding{}}})
+}
+
+// overtaken is [rewind.Claims.Overtaken].
+func (g *guarded) overtaken(all []heldStep) (map[int32]bool, error) {
+	held := make([]rewind.Held, len(all))
+	for i, h := range all {
+		held[i] = rewind.Held{Mark: h.Mark, ID: h.id}
+	}
+	return g.claims.Overtaken(held, g.choices, func(i int) ([]history.Item, error) {
+		if all[i].Mark == g.local {
+			return nil, nil
+		}
+		e, err := g.decisionOf(all[i])
+		return e.Items(), err
+	})
 }
 
 // holds reports whether a step must wait. A new one may be the fallback of one that is overtaken.
 func (g *guarded) holds(m *rewind.Mark) bool {
 	return g.claims.Holds(m, g.choices) || g.undecided && !m.Again
-}
-
-// noteLocal tells the claims of a local activity that the code wants to run again, before a step that it may replace is
-// released. next may be nil.
-func (g *guarded) noteLocal(next *history.NextLocal) error {
-	if next == nil || len(next.Ref) == 0 {
-		return nil
-	}
-	k, err := readKept(g, append(rows.Key(g.a, TableKept, len(next.Ref)), next.Ref...))
-	if k != nil && err == nil {
-		g.claims.Ask(k.Mark)
-	}
-	return err
 }
 
 // findLocal finds the mark of the next local activity, if the turn has paused before one that must be allowed.
@@ -257,6 +265,5 @@ func (g *guarded) allowsLocal() bool {
 	before := *g.claims
 	defer func() { *g.claims = before }()
 	g.claims.Claim(g.local, g.choices)
-	overtaken := g.claims.IsOvertaken(g.local, math.MaxInt32, false, g.choices)
-	return g.localIsDone || g.local.KeepsFailure(g.choices) || !overtaken && !g.holds(g.local)
+	return g.localIsDone || g.local.KeepsFailure(g.choices) || !g.local.NeedsDecision(g.choices) && !g.holds(g.local)
 }

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"math"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -21,9 +20,7 @@ type ParentSaga struct {
 	removed []*rewind.Undo
 	// named is set if the history names the child, and inSaga if a saga had begun a step before it.
 	named, inSaga bool
-	// woken is the first episode since start with a timer or a message. rewound is set if a rewind has followed start.
-	woken   int64
-	rewound bool
+	rewound       bool // a rewind has followed start
 }
 
 // Add takes the next episode.
@@ -33,12 +30,7 @@ func (s *ParentSaga) Add(episode []history.Event) error {
 		return err
 	}
 	for _, e := range episode {
-		switch e.Body.Kind() {
-		case history.KindTimerFired, history.KindEventRaised, history.KindUpdateRequested:
-			s.woken = min(s.woken, s.point.rows-1)
-		case history.KindExecutionRewound:
-			s.rewound = true
-		}
+		s.rewound = s.rewound || e.Body.Kind() == history.KindExecutionRewound
 		switch {
 		case s.starts(e):
 			s.start, s.removed = s.point.past.Decisions[e.ID], nil
@@ -46,7 +38,7 @@ func (s *ParentSaga) Add(episode []history.Event) error {
 			if err != nil {
 				return err
 			}
-			s.named, s.inSaga, s.woken, s.rewound = true, note.InSaga, math.MaxInt64, false
+			s.named, s.inSaga, s.rewound = true, note.InSaga, false
 		case e.Body.Kind() == history.KindExecutionRewound && s.start == nil:
 			note, err := e.Note()
 			if err != nil {
@@ -75,10 +67,9 @@ func (s *ParentSaga) KnowsChild() bool { return s.named }
 // MayUndo reports whether the parent has steps that it undoes if it fails.
 func (s *ParentSaga) MayUndo() bool { return s.inSaga }
 
-// MayHaveReplaced reports whether the parent may have acted since it stopped waiting for the child. A timer or a message
-// may have ended that wait, and a rewind may have removed what followed.
+// MayHaveReplaced reports whether a later step of the parent overtakes the child. A rewind may have removed such a step.
 func (s *ParentSaga) MayHaveReplaced() bool {
-	return s.start == nil || s.rewound || s.point.past.ActedSince(min(s.start.EndedIn(), s.woken))
+	return s.start == nil || s.rewound || s.point.past.ActedAfter(s.start)
 }
 
 // IsUndo reports whether the child itself undoes a step. Then it is right to let it finish.

@@ -63,7 +63,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		w.needsRepeats = refusal == nil && !allowed && errors.Is(err, history.ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
 		return w, err
 	}
-	return w, nil
+	return w, w.RefuseOvertaken()
 }
 
 // readEarlier reads what the instance has besides its history.

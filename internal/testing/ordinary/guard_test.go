@@ -33,6 +33,17 @@ func apologize(w *outage, o *orch) error {
 	return nil
 }
 
+// shipAfterARefund makes a failed step wait: the repaired code does not claim the refund.
+func shipAfterARefund(w *outage, o *orch) error {
+	err := w.do(o, "mail:1!")
+	if err != nil {
+		err = errors.Join(err, w.do(o, "refund:A"))
+	}
+	return errors.Join(err, w.do(o, "ship:1!"))
+}
+
+var waitsForTheRefund = rewound{"run-again=mail", "parked: refund unclaimed", "mail:1 refund:A"}
+
 func changeThePrice(w *outage, o *orch) error {
 	parcel := w.do(o, "ship:1!")
 	return errors.Join(parcel, w.do(o, choose(w, "pay:5", "pay:6")))
@@ -82,7 +93,7 @@ func hedgeAfterASaga(early bool) func(*outage, *orch) error {
 func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 	for name, s := range map[string]rewindStory{
 		"a second card": {code: payEitherWay, rewinds: []rewound{
-			{"allow-repeats", "parked: pay unclaimed", "pay:B"},
+			{"allow-repeats", "refused: pay overtaken", "pay:B"},
 			{"keep-failure=pay", "Completed", "pay:B ship:1"},
 		}},
 		"a second card, decided beforehand": {code: payEitherWay, rewinds: []rewound{{"keep-failure=pay", "Completed", "pay:B ship:1"}}},
@@ -93,19 +104,19 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 				}
 			}
 			return err
-		}, rewinds: []rewound{{"from=2", "parked: pay unclaimed", "pay:B2"}, {"run-again=pay keep-failure=3", "Completed", "pay:B1 pay:B2"}}},
-		"a cancellation comes before a held step": {forms: []string{asActivity}, code: apologize, rewinds: []rewound{{"", "parked: mail unclaimed", "mail:sorry pay:A"}, {"cancel ignore=mail", "Canceled", "mail:sorry pay:A"}}},
+		}, rewinds: []rewound{{"from=2", "refused: pay overtaken", "pay:B2"}, {"from=2 run-again=pay keep-failure=3", "Completed", "pay:B1 pay:B2"}}},
+		"a cancellation comes before a held step": {forms: []string{asActivity}, code: shipAfterARefund, rewinds: []rewound{waitsForTheRefund, {"cancel ignore=refund", "Canceled", "mail:1 refund:A"}}},
 		"an apology": {code: apologize, rewinds: []rewound{
-			{"", "parked: mail unclaimed", "mail:sorry pay:A"},
+			{"", "refused: ship overtaken", "mail:sorry pay:A"},
 			{"run-again=ship", "parked: mail unclaimed", "mail:sorry pay:A ship:1"},
 			{"ignore=mail", "Completed", "mail:sorry pay:A ship:1"},
 		}, plan: `failed-step
 1 pay | completed | keeps its result
-2 ship | failed: unavailable | runs again with the same idempotency key, but waits for #3
+2 ship | failed: unavailable | needs your decision: a later step may have replaced it
 3 mail | completed after #2 | needs your decision, unless the code asks for it again`},
 		"an ignored step keeps its result": {code: apologize, rewinds: []rewound{
 			{"unrepaired ignore=mail", "Failed", "mail:sorry pay:A"},
-			{"", "parked: mail unclaimed", "mail:sorry pay:A"},
+			{"", "refused: ship overtaken", "mail:sorry pay:A"},
 		}},
 		"another input": {code: changeThePrice, rewinds: []rewound{
 			{"run-again=ship", `parked: pay other-input "5" "6"`, "pay:5 ship:1"},
@@ -125,24 +136,23 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 			return nil
 		}, rewinds: []rewound{{"", "Completed", "pay:1 pay:2 pay:3"}}},
 		"a replaced step with another input stays failed": {forms: []string{asActivity}, code: hedgeAfterASaga(false), rewinds: []rewound{
-			{"undone=redo", "parked: pay overtaken", "mail:1 mail:1 pay:B refund:1 ship:1"},
-			{"keep-failure=pay", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"},
+			{"undone=redo", `parked: pay other-input "old!" "new!"`, "mail:1 mail:1 pay:B refund:1"},
+			{"keep-result=pay", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"},
 		}},
 		"a replaced step with another input runs": {forms: []string{asActivity}, code: hedgeAfterASaga(false), rewinds: []rewound{
-			{"undone=redo", "parked: pay overtaken", "mail:1 mail:1 pay:B refund:1 ship:1"},
-			{"run-again=pay", "Completed", "mail:1 mail:1 pay:B pay:new refund:1 ship:1"},
+			{"undone=redo", `parked: pay other-input "old!" "new!"`, "mail:1 mail:1 pay:B refund:1"},
+			{"ignore=pay", "Completed", "mail:1 mail:1 pay:B pay:new refund:1 ship:1"},
 		}},
 		"a step with another input, replaced in the same turn": {forms: []string{asActivity}, code: hedgeAfterASaga(true), rewinds: []rewound{
-			{"undone=redo keep-failure=pay", "parked: pay overtaken", "mail:1 mail:1 pay:B refund:1 ship:1"},
-			{"keep-failure=pay", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"},
+			{"undone=redo keep-failure=pay", `parked: pay other-input "old!" "new!"`, "mail:1 mail:1 pay:B refund:1"},
+			{"keep-result=pay", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"},
 		}},
 		"new items behind kept failures": {forms: []string{asActivity}, code: func(w *outage, o *orch) error {
 			items := []string{"pay:1!", "pay:2", "pay:3!", "pay:4", "pay:5", "pay:6", "pay:7", "pay:8"}
 			return payAll(items[:choose(w, 4, 8)]...)(w, o)
 		}, rewinds: []rewound{{"keep-failure=pay", "Failed", "pay:2 pay:4 pay:5 pay:6 pay:7 pay:8"}}},
 		"all slots of a Map": {code: payAll("pay:1!", "pay:2!", "pay:3", "pay:4!", "pay:5"), rewinds: []rewound{
-			{"", "parked: pay unclaimed", "pay:3 pay:5"},
-			{"run-again=pay", "Completed", "pay:1 pay:2 pay:3 pay:4 pay:5"},
+			{"", "Completed", "pay:1 pay:2 pay:3 pay:4 pay:5"},
 		}},
 		"a redo before a receipt": {code: func(w *outage, o *orch) (err error) {
 			var saga reprise.Saga
@@ -178,7 +188,7 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 				return errors.Join(err, w.do(o, "refund:A"), errorOf(parcel.Await(o)))
 			}
 			return errorOf(parcel.Await(o))
-		}, rewinds: []rewound{{"", "parked: refund unclaimed", "refund:A"}}},
+		}, rewinds: []rewound{{"", "refused: ship overtaken, mail overtaken", "refund:A"}}},
 		"a new message waits, and is not lost": {code: func(w *outage, o *orch) error {
 			err := w.do(o, "ship:1!")
 			if err == nil {
@@ -191,7 +201,7 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 				return errors.Join(err, w.note(o, "refund"))
 			}
 			return nil
-		}, rewinds: []rewound{{"", "parked: note unclaimed", "note:refund"}}},
+		}, rewinds: []rewound{{"", "refused: ship overtaken", "note:refund"}, {"run-again=ship", "parked: note unclaimed", "note:refund ship:1"}}},
 	} {
 		t.Run(name, s.run)
 	}
@@ -200,43 +210,42 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 func TestNoTimerOrMessageBeatsAHeldStep(t *testing.T) {
 	for name, s := range map[string]rewindStory{
 		"a time limit stands still": {code: func(w *outage, o *orch) error {
-			return o.Within(time.Minute, func(o *orch) error { return apologize(w, o) })
+			return o.Within(time.Minute, func(o *orch) error { return shipAfterARefund(w, o) })
 		}, rewinds: []rewound{
-			{"", "parked: mail unclaimed", "mail:sorry pay:A"},
-			{"ignore=mail", "Completed", "mail:sorry pay:A ship:1"},
+			waitsForTheRefund,
+			{"ignore=refund", "Completed", "mail:1 refund:A ship:1"},
 		}},
 		"also for the next rewind": {code: func(w *outage, o *orch) error {
-			return o.Within(time.Minute, func(o *orch) error { return apologize(w, o) })
+			return o.Within(time.Minute, func(o *orch) error { return shipAfterARefund(w, o) })
 		}, rewinds: []rewound{
-			{"unrepaired", "parked: mail unclaimed", "mail:sorry pay:A"},
-			{"unrepaired ignore=mail", "Failed", "mail:sorry pay:A"},
-			{"ignore=mail", "Completed", "mail:sorry pay:A ship:1"},
+			waitsForTheRefund,
+			{"unrepaired ignore=refund", "Failed", "mail:1 refund:A"},
+			{"ignore=refund", "Completed", "mail:1 refund:A ship:1"},
 		}},
 		"and then goes on": {code: func(w *outage, o *orch) error {
 			return o.Within(time.Minute, func(o *orch) error {
-				if err := apologize(w, o); err != nil {
+				if err := shipAfterARefund(w, o); err != nil {
 					return err
 				}
 				return o.WaitUntilCanceled()
 			})
 		}, rewinds: []rewound{
-			{"", "parked: mail unclaimed", "mail:sorry pay:A"},
-			{"ignore=mail", "Failed", "mail:sorry pay:A ship:1"},
+			waitsForTheRefund,
+			{"ignore=refund", "Failed", "mail:1 refund:A ship:1"},
 		}},
 		"an old timer leads to the fallback": {code: hedge(10*time.Second, "pay:B", "ship:1!"), rewinds: []rewound{
-			{"unrepaired", "parked: pay overtaken", "pay:B"},
+			{"unrepaired", "refused: pay overtaken", "pay:B"},
 			{"unrepaired keep-failure=pay", "Failed", "pay:B"},
-			{"", "parked: pay overtaken", "pay:B ship:1"},
+			{"", "refused: pay overtaken", "pay:B"},
 			{"keep-failure=pay", "Completed", "pay:B ship:1"},
 		}},
 		"the step fails after its fallback began": {code: hedge(time.Second/2, "pay:B", "ship:1!"),
-			rewinds: []rewound{{"", "parked: pay overtaken", "pay:B ship:1"}}},
+			rewinds: []rewound{{"", "refused: pay overtaken", "pay:B"}}},
 		"both have failed, after another step": {code: func(w *outage, o *orch) error {
 			return errors.Join(w.do(o, "mail:1!"), hedge(10*time.Second, "ship:unpaid!")(w, o))
-		}, rewinds: []rewound{{"run-again=mail", "parked: pay overtaken", "mail:1 ship:unpaid"}}},
-		"a new event leads to the fallback": {code: func(w *outage, o *orch) error {
+		}, rewinds: []rewound{{"run-again=mail", "refused: pay overtaken", ""}}},
+		"a failure or an event leads to the fallback": {code: func(w *outage, o *orch) error {
 			first := w.start(o, "pay:A!")
-			// One service answers in order. So the run parks in the turn of the last result, which the event then joins.
 			_ = w.do(o, "pay:1", "pay:2")
 			event := approved.Receive(o)
 			if err := o.WaitUntil(func() bool { return first.Done() || event.Done() }); err != nil || first.Done() && errorOf(first.Await(o)) == nil {
@@ -244,8 +253,23 @@ func TestNoTimerOrMessageBeatsAHeldStep(t *testing.T) {
 			}
 			return errors.Join(w.do(o, "pay:B"), errorOf(first.Await(o)))
 		}, rewinds: []rewound{
-			{"", "parked: pay unclaimed", "pay:1 pay:2 pay:B"},
-			{"approve", "parked: pay overtaken", "pay:1 pay:2 pay:B"},
+			{"", "refused: pay overtaken", "pay:1 pay:2 pay:B"},
+			{"keep-failure=pay", "Failed", "pay:1 pay:2 pay:B"},
+		}},
+		"a new event leads to a new fallback": {code: func(w *outage, o *orch) error {
+			err := w.do(o, "mail:1!")
+			if err != nil {
+				err = errors.Join(err, w.do(o, "refund:A"))
+			}
+			first, event := w.start(o, "pay:A!"), approved.Receive(o)
+			if waited := o.WaitUntil(func() bool { return first.Done() || event.Done() }); waited != nil || first.Done() {
+				return errors.Join(err, waited, errorOf(first.Await(o)))
+			}
+			return w.do(o, "ship:B")
+		}, rewinds: []rewound{
+			waitsForTheRefund,
+			{"approve ignore=refund", "parked: pay overtaken", "mail:1 refund:A"},
+			{"keep-failure=pay", "Completed", "mail:1 refund:A ship:B"},
 		}},
 		"another result leads to the fallback": {code: func(w *outage, o *orch) error {
 			first := w.start(o, "pay:A!")
@@ -253,7 +277,7 @@ func TestNoTimerOrMessageBeatsAHeldStep(t *testing.T) {
 				return err
 			}
 			return w.do(o, "pay:B", "ship:1!")
-		}, rewinds: []rewound{{"from=pay", "parked: pay overtaken", "mail:wait pay:B ship:1"}}},
+		}, rewinds: []rewound{{"from=pay", "refused: pay overtaken", "mail:wait pay:B"}}},
 		"a sleep beside the step needs no decision": {code: func(w *outage, o *orch) error {
 			parcel := w.start(o, "ship:1!")
 			if err := cmp.Or(o.Sleep(10*time.Second), errorOf(parcel.Await(o))); err != nil {
@@ -355,7 +379,8 @@ func TestAParkedRunShowsItsOldSteps(t *testing.T) {
 		time.Sleep(1500 * time.Millisecond) // of simulated time, until the first card has failed
 		raise(t, c, "a", approved, none{})  // the rewind gives it to the code again
 		time.Sleep(time.Minute)             // of simulated time, until the run ends or parks
-		rewindWith(t, c, history.RunAgain, "ship")
+		w.repaired.Store(true)
+		rewindWith(t, c, history.RunAgain, "pay")
 		removed := 0
 		for e, err := range c.History(t.Context(), "a", "") {
 			must(t, err)
@@ -418,8 +443,8 @@ func TestAKeptFailureIsNotRetried(t *testing.T) {
 	t.Run("decided beforehand", rewindStory{code: endInBackOff, rewinds: []rewound{
 		{"run-again=mail keep-failure=pay", "Completed", "mail:1 pay:B"},
 	}}.run)
-	t.Run("decided when it has parked", rewindStory{code: endInBackOff, rewinds: []rewound{
-		{"", "parked: pay unclaimed", "pay:B"},
+	t.Run("decided after a refusal", rewindStory{code: endInBackOff, rewinds: []rewound{
+		{"", "refused: mail overtaken, pay overtaken", "pay:B"},
 		{"run-again=mail keep-failure=pay", "Completed", "mail:1 pay:B"},
 	}}.run)
 }

@@ -171,9 +171,17 @@ func (s rewindStory) play(t *testing.T, r *registry, form string) {
 		if i == 0 && s.plan != "" && form == asActivity {
 			expect(t, "the plan", tableOf(get(c.Preview(t.Context(), "a", change))(t).Plan), s.plan)
 		}
-		must(t, c.RewindWith(t.Context(), "a", withRedos(t, c, client.RewindOptions{Undone: change.Undone, Guard: change.Guard})))
+		opts := withRedos(t, c, client.RewindOptions{Undone: change.Undone, Guard: change.Guard})
+		change.Guard = opts.Guard
+		err := c.RewindWith(t.Context(), "a", opts)
 		time.Sleep(2 * time.Minute) // of simulated time, until the run ends or parks
-		expect(t, fmt.Sprintf("after %q: %s", step.with, describe(c, "a")), stateOf(t, c), step.state)
+		state := stateOf(t, c)
+		if errors.Is(err, client.ErrRefused) {
+			state = refusalOf(t, c, change)
+		} else {
+			must(t, err)
+		}
+		expect(t, fmt.Sprintf("after %q: %s", step.with, describe(c, "a")), state, step.state)
 		expect(t, fmt.Sprintf("effects after %q", step.with), strings.Join(sorted(w.effects.all()), " "), step.effects)
 	}
 }
@@ -205,12 +213,25 @@ func stateOf(t *testing.T, c *client.Client) string {
 	if plan == nil || plan.Stage != history.PlanParked {
 		return get(c.Status(t.Context(), "a"))(t).Status.String()
 	}
+	return "parked: " + openSteps(plan, "")
+}
+
+// refusalOf returns the steps because of which a rewind is refused.
+func refusalOf(t *testing.T, c *client.Client, change client.Change) string {
+	return "refused: " + openSteps(get(c.Preview(t.Context(), "a", change))(t).Plan, history.ReasonUnclaimed)
+}
+
+// openSteps returns the steps that need a decision, except for one reason.
+func openSteps(plan *history.Plan, except history.StepReason) string {
+	if plan == nil {
+		return "no plan"
+	}
 	var open []string
 	for _, s := range plan.Steps {
 		// Unlike the other forms, a child that has failed may have acted.
-		if s.Fate == history.FateDecide && (s.Before != history.WasFailed || s.Reason != history.ReasonUnclaimed) {
+		if s.Fate == history.FateDecide && s.Reason != except && (s.Before != history.WasFailed || s.Reason != history.ReasonUnclaimed) {
 			open = append(open, strings.TrimSpace(fmt.Sprintf("%s %s %s %s", s.Name, s.Reason, []byte(s.Input), []byte(s.NewInput))))
 		}
 	}
-	return "parked: " + strings.Join(slices.Compact(open), ", ")
+	return strings.Join(slices.Compact(open), ", ")
 }

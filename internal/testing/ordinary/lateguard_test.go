@@ -9,8 +9,18 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 )
+
+// refusedWith tries a rewind of the run "a" that lets one step run again.
+func refusedWith(t *testing.T, c *client.Client, step string) string {
+	guard := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: step}}}
+	if err := c.RewindWith(t.Context(), "a", client.RewindOptions{Guard: guard}); !errors.Is(err, client.ErrRefused) {
+		t.Fatalf("the rewind: %v", err)
+	}
+	return refusalOf(t, c, client.Change{Action: history.Rewind, Guard: guard})
+}
 
 // The history lacks the event. The rewound code gets it before it asks for the first card, and takes the second at once.
 func TestAnEventFromAfterTheEndOvertakesAStep(t *testing.T) {
@@ -33,14 +43,12 @@ func TestAnEventFromAfterTheEndOvertakesAStep(t *testing.T) {
 		run(t, c, sender, "b", none{})
 		time.Sleep(time.Minute) // of simulated time, until the event has arrived
 		w.repaired.Store(true)
-		rewindWith(t, c, history.RunAgain, "mail")
-		expect(t, "the run", stateOf(t, c), "parked: pay overtaken")
-		expect(t, "the effects", strings.Join(sorted(w.effects.all()), " "), "mail:1 pay:B")
+		expect(t, "the rewind", refusedWith(t, c, "mail"), "refused: pay overtaken")
+		expect(t, "the effects", strings.Join(sorted(w.effects.all()), " "), "pay:B")
 	})
 }
 
-// The redo takes the run back to before the fallback. The code asks for that only after the redone step, and the first card
-// must wait until then.
+// The redo takes the run back to before the fallback. The code asks for that only after the redone step.
 func TestAFallbackBehindARedoOvertakesAStep(t *testing.T) {
 	code := func(w *outage, o *orch) (err error) {
 		var saga reprise.Saga
@@ -54,12 +62,16 @@ func TestAFallbackBehindARedoOvertakesAStep(t *testing.T) {
 		}
 		return errors.Join(w.do(o, "mail:B"), errorOf(first.Await(o)))
 	}
-	parks := rewound{"undone=redo", "parked: pay overtaken", "mail:B refund:1 ship:1 ship:1"}
-	for name, decided := range map[string]rewound{
-		"runs again":   {"run-again=pay", "Completed", "mail:B pay:A refund:1 ship:1 ship:1"},
-		"stays failed": {"keep-failure=pay", "Failed", "mail:B refund:1 refund:1 ship:1 ship:1"},
+	refused := rewound{"undone=redo", "refused: pay overtaken", "mail:B refund:1 ship:1"}
+	for name, rewinds := range map[string][]rewound{
+		"runs again": {refused, {"undone=redo run-again=pay", "Completed", "mail:B pay:A refund:1 ship:1 ship:1"}},
+		// The failure now comes before the redone step has ended, so the code takes no fallback.
+		"stays failed": {
+			{"undone=redo keep-failure=pay", "parked: mail unclaimed", "mail:B refund:1 ship:1 ship:1"},
+			{"ignore=mail", "Failed", "mail:B refund:1 refund:1 ship:1 ship:1"},
+		},
 	} {
-		t.Run(name, rewindStory{forms: []string{asActivity, asChild}, code: code, rewinds: []rewound{parks, decided}}.run)
+		t.Run(name, rewindStory{forms: []string{asActivity, asChild}, code: code, rewinds: rewinds}.run)
 	}
 }
 
@@ -83,9 +95,8 @@ func TestAStepWithoutAnOutcomeMayHaveBeenReplaced(t *testing.T) {
 		run(t, c, order, "a", none{})
 		time.Sleep(2 * time.Minute) // of simulated time, until the run has failed
 		w.repaired.Store(true)
-		rewindWith(t, c, history.RunAgain, "ship")
-		expect(t, "the run", stateOf(t, c), "parked: card overtaken")
-		expect(t, "the effects", strings.Join(sorted(w.effects.all()), " "), "mail:1 pay:B ship:1")
+		expect(t, "the rewind", refusedWith(t, c, "ship"), "refused: card overtaken")
+		expect(t, "the effects", strings.Join(sorted(w.effects.all()), " "), "mail:1 pay:B")
 	})
 }
 
@@ -98,12 +109,12 @@ func TestAReplacedStepIsNotRetriedAfterANewBackOff(t *testing.T) {
 		}
 		return errorOf(first.Await(o))
 	}
-	parks := rewound{"from=4", "parked: pay overtaken", "mail:B"}
+	refused := rewound{"from=4", "refused: pay overtaken", "mail:B"}
 	for name, decided := range map[string]rewound{
-		"runs again":   {"run-again=pay", "Completed", "mail:B pay:A"},
-		"stays failed": {"keep-failure=pay", "Failed", "mail:B"},
+		"runs again":   {"from=4 run-again=pay", "Completed", "mail:B pay:A"},
+		"stays failed": {"from=4 keep-failure=pay", "Failed", "mail:B"},
 	} {
-		t.Run(name, rewindStory{forms: []string{asActivity}, code: code, rewinds: []rewound{parks, decided}}.run)
+		t.Run(name, rewindStory{forms: []string{asActivity}, code: code, rewinds: []rewound{refused, decided}}.run)
 	}
 }
 
@@ -116,19 +127,22 @@ func TestAFallbackBetweenTriesOvertakesTheStep(t *testing.T) {
 		}
 		return errorOf(first.Await(o))
 	}
-	const parked = "parked: pay overtaken"
-	t.Run("from the failure", rewindStory{forms: parallelForms, code: code, rewinds: []rewound{{"", parked, "mail:B"}}}.run)
+	const refused = "refused: pay overtaken"
+	t.Run("from the failure", rewindStory{forms: parallelForms, code: code, rewinds: []rewound{{"", refused, "mail:B"}}}.run)
 	for form, backOff := range map[string]string{asChild: "from=6", asCall: "from=3"} {
-		t.Run("from a back-off", rewindStory{forms: []string{form}, code: code, rewinds: []rewound{{backOff, parked, "mail:B"}}}.run)
+		t.Run("from a back-off", rewindStory{forms: []string{form}, code: code, rewinds: []rewound{{backOff, refused, "mail:B"}}}.run)
 	}
 }
 
-// Its own back-off does not wake the code for a fallback, so the steps beside it have not replaced it.
-func TestABackOffOvertakesNothing(t *testing.T) {
+// The steps beside it have not replaced it, but the code has not said so.
+func TestStepsBesideABackOffNeedADecision(t *testing.T) {
 	rewindStory{forms: parallelForms, code: func(w *outage, o *orch) error {
 		paid := w.start(o, "pay:A?")
 		return cmp.Or(w.do(o, "ship:!!1", "ship:!!2", "ship:!!3", "mail:1"), errorOf(paid.Await(o)))
-	}, rewinds: []rewound{{"", "Completed", "mail:1 pay:A ship:!!1 ship:!!2 ship:!!3"}}}.run(t)
+	}, rewinds: []rewound{
+		{"", "refused: pay overtaken", "mail:1 ship:!!1 ship:!!2 ship:!!3"},
+		{"run-again=pay", "Completed", "mail:1 pay:A ship:!!1 ship:!!2 ship:!!3"},
+	}}.run(t)
 }
 
 // Only a new step can be a fallback. A further try of the step itself, or of its neighbour, is none.
@@ -138,8 +152,7 @@ func TestTriesOvertakeNothing(t *testing.T) {
 		return cmp.Or(o.Sleep(5*time.Second), errorOf(paid.Await(o)))
 	}, rewinds: []rewound{{"", "Completed", "pay:A"}}}.run)
 	t.Run("side by side", rewindStory{forms: parallelForms, code: func(w *outage, o *orch) error {
-		paid, shipped := w.start(o, "pay:A?"), w.start(o, "ship:B?")
-		return cmp.Or(errorOf(paid.Await(o)), errorOf(shipped.Await(o)))
+		return errorOf(reprise.All(o, w.start(o, "pay:A?"), w.start(o, "ship:B?")))
 	}, rewinds: []rewound{{"", "Completed", "pay:A ship:B"}}}.run)
 }
 
@@ -174,7 +187,7 @@ func TestASleepBeforeARepeatedCallStillOvertakes(t *testing.T) {
 				err = errors.Join(err, errorOf(f.Await(o)))
 			}
 			return err
-		}, rewinds: []rewound{{"run-again=mail", "parked: card overtaken", "mail:1 pay:B"}}}.play(t, r, asCall)
+		}, rewinds: []rewound{{"run-again=mail", "refused: card overtaken", "pay:B"}}}.play(t, r, asCall)
 	})
 }
 

@@ -41,18 +41,19 @@ func TestOneRewindAfterTheRepairCompletesTheRun(t *testing.T) {
 		// refusal is that of a rewind without the choice.
 		choice                  history.Undone
 		refusal, calls, toCheck string
+		overtaken               bool // a step has begun after the parcel
 	}{
 		"bug beside an activity": {calls: "[parcel]", code: func(b badDay, o *orch) error { return b.failBeside(o, b.ship.Start(o, "parcel")) }},
 		"bug beside a success":   {calls: "[late]", code: func(b badDay, o *orch) error { return b.failBeside(o, b.ship.Start(o, "late")) }},
 		"bug beside a child":     {calls: "[parcel]", code: func(b badDay, o *orch) error { return b.failBeside(o, b.delivery.Start(o, "parcel")) }},
-		"bug in a scope": {calls: "[late parcel]", code: func(b badDay, o *orch) error {
+		"bug in a scope": {overtaken: true, calls: "[late parcel]", code: func(b badDay, o *orch) error {
 			outer := b.ship.Start(o, "parcel")
 			if err := o.Scope(func(o *orch) error { return b.failBeside(o, b.ship.Start(o, "late")) }); err != nil {
 				return err
 			}
 			return errorOf(outer.Await(o))
 		}},
-		"bug in a saga": {choice: history.KeepUndone, refusal: "has undone", calls: "[+room -room parcel]", code: func(b badDay, o *orch) error {
+		"bug in a saga": {overtaken: true, choice: history.KeepUndone, refusal: "has undone", calls: "[+room -room parcel]", code: func(b badDay, o *orch) error {
 			parcel := b.ship.Start(o, "parcel")
 			return errors.Join(b.step(o, b.saga, "room"), b.failBeside(o, parcel))
 		}},
@@ -112,7 +113,11 @@ func TestOneRewindAfterTheRepairCompletesTheRun(t *testing.T) {
 						t.Fatalf("got %v, want a refusal with %q", err, c.refusal)
 					}
 				}
-				must(t, cl.RewindWith(t.Context(), "a", withRedos(t, cl, client.RewindOptions{Undone: c.choice})))
+				opts := withRedos(t, cl, client.RewindOptions{Undone: c.choice})
+				if c.overtaken {
+					opts.Guard = opts.Guard.With(history.Decision{Choice: history.RunAgain, Step: "ship"})
+				}
+				must(t, cl.RewindWith(t.Context(), "a", opts))
 				time.Sleep(time.Minute)
 				expect(t, "the run", describe(cl, "a"), "Completed, 0 untaken")
 				expect(t, "calls", b.calls.all(), c.calls)

@@ -119,7 +119,7 @@ func TestRewindFinishesNoSectionWithOldAnswers(t *testing.T) {
 	for name, c := range map[string]struct{ before, inside, after, objections string }{
 		"it fails inside":      {"mail:1", "ship:1!", "mail:2", "[impossible]"},
 		"it fails before, too": {"mail:1!", "ship:1!", "mail:2", "[impossible]"},
-		"it fails only before": {"mail:1!", "ship:1", "mail:2", "[]"},
+		"it fails only before": {"mail:1!", "ship:1", "mail:2", "[decision]"},
 		"it fails afterwards":  {"mail:1", "ship:1", "mail:2!", "[]"},
 	} {
 		t.Run(name, func(t *testing.T) {

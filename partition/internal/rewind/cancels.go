@@ -21,13 +21,6 @@ func (w *Plan) StaysCanceled(d *Decision) bool {
 	return d.isCanceledActivity() && d.askedRow < w.Cut && d.IsOpen(w.Cut) && d.Outcome == nil
 }
 
-// endedOnRequest reports whether the code has canceled a step, which has had no failure of its own. One that has
-// outlasted its grace may have had one.
-func (d *Decision) endedOnRequest() bool {
-	f := d.failure()
-	return max(d.askedRow, d.CanceledRow) >= 0 && (f == nil || f.IsCancellation())
-}
-
 func (d *Decision) isCanceledActivity() bool {
 	return d.awaited && d.Body.Kind() == history.KindTaskScheduled
 }

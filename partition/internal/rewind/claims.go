@@ -2,7 +2,6 @@ package rewind
 
 import (
 	"math/big"
-	"math/bits"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -16,13 +15,8 @@ import (
 // step by asking for it again with the same input.
 //
 //   - A new step waits until all steps are claimed.
-//   - A failed step waits for those that have followed the first failure, and an undone one for those after its undo.
-//     If the code asks for these while the step is still open, they cannot be its fallback.
-//   - That proves nothing if a timer or a message has woken the code in between, or if the code may have stopped
-//     wanting that step. Then the step is overtaken, and only the operator can let it run. A failed step therefore
-//     also waits until the steps that would overtake it are claimed.
-//   - A new step may be such a step with another input, if it has its name. So it is overtaken if the code goes on to
-//     other steps while it is held. And it may be the fallback of one, which it then overtakes.
+//   - A step that runs again waits for the earlier ones, and an undone one also for those after its undo.
+//   - A step that a later one may have replaced waits for the operator; see overtaken.go.
 //   - The reply to an update must be claimed, too; see replies.go.
 type Claims struct {
 	rewind uint64 // tells the marks of this rewind from older ones
@@ -36,20 +30,14 @@ type Claims struct {
 	replies []byte
 	leading []string
 
-	reached int32 // the highest number of a step in force of which the code knows
-	asked   int32 // the highest number of a step that it wants to run again
-	watched int32 // the highest number of a step that may be overtaken
-	// A new message has come when the decisions up to wokenAt were held. Those up to overtaken have seen a claim since.
-	wokenAt, overtaken int32
+	asked   int32 // the highest number of a step that the code wants to run again
+	watched int32 // the highest number of such a step that an old timer or message may beat
+	wokenAt int32 // the last decision before the code has last got a timer or a message
 
-	// doubts counts the doubtful steps, and doubtful is a Bloom filter of their names.
-	doubts   int
-	doubtful uint64
-	// left is the last decision after which the code has asked for an old step, or in a later turn for a new one.
-	// leftForNew counts only the new ones.
-	left, leftForNew int32
-	// before is the last decision of earlier turns, and newest the last that may be held. They are not stored.
-	before, newest int32
+	// Only release 0.6 sets these. The held decisions up to overtaken need a decision, and doubts counts marks that
+	// unclaimed lacks.
+	overtaken int32
+	doubts    int
 }
 
 // ClaimsField stores claims that may be nil.
@@ -60,15 +48,18 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 		pack.Binary(c, &cl.unclaimed)
 		pack.Number(c, &cl.base)
 		pack.Number(c, &cl.earlier)
-		pack.Number(c, &cl.reached)
-		pack.Number(c, &cl.wokenAt)
-		pack.Number(c, &cl.overtaken)
+		number, filter, woken := int32(0), uint64(0), cl.overtaken // of release 0.6
+		pack.Number(c, &number)
+		pack.Number(c, &woken)
+		if pack.Number(c, &cl.overtaken); woken > cl.overtaken {
+			cl.overtaken = woken
+		}
 		pack.Number(c, &cl.asked)
 		pack.Number(c, &cl.watched)
 		pack.Number(c, &cl.doubts)
-		pack.Number(c, &cl.doubtful)
-		pack.Number(c, &cl.left)
-		pack.Number(c, &cl.leftForNew)
+		pack.Number(c, &filter)
+		pack.Number(c, &cl.wokenAt)
+		pack.Number(c, &number)
 		pack.Binary(c, &cl.replies)
 		pack.Texts(c, &cl.leading)
 	}, 15)
@@ -82,31 +73,23 @@ func (w *Plan) Claims() *Claims {
 	needed, marks := len(w.Held) > 0, slices.Clone(w.earlier)
 	for _, s := range w.steps {
 		m := w.marks[s.first()]
-		if marks = append(marks, m); s.first().Row < w.Cut && s.mayHaveActed() {
-			c.reached = s.number()
-		}
+		marks = append(marks, m)
 		if m.Again && slices.ContainsFunc(s, w.IsResumed) {
 			c.Ask(m)
-		} else if m.Again && m.woken != never && s.first().Row >= w.Cut {
+		} else if m.Again && !m.IsForgottenUndo() && s.first().Row >= w.Cut && s.first().Row < w.wokenIn {
 			c.watched = max(c.watched, s.number())
 		}
-		if m.doubtful {
-			c.doubts, c.doubtful, needed = c.doubts+1, c.doubtful|m.nameBits(), true
-		}
-		if m.Step.Kind == history.StepLocal && m.woken != never && (m.dormant || w.reruns(s)) { // its host asks the leader only while there are claims
+		if m.Step.Kind == history.StepLocal && m.dormant { // its host asks the leader only while there are claims
 			c.watched, needed = never, true
 		}
-		// The code may cancel it again, when it gets the result that has won the race.
-		mayLose := m.woken != never || max(s.last().askedRow, s.last().CanceledRow) >= w.Cut
+		// When the code has got its news, it may cancel the step again, or ask for a fallback.
+		mayLose := w.hasNews || max(s.last().askedRow, s.last().CanceledRow) >= w.Cut
 		needed = needed || m.Again && (mayLose || m.KeepsFailure(w.Guard)) && w.reruns(s)
 	}
 	for _, r := range w.Replies {
 		marks = append(marks, r.Mark)
 	}
 	c.leading = w.leadingNames()
-	if len(w.Held) > 0 { // their marks have the numbers of another history
-		c.reached = never - 1
-	}
 	if c.Recount(marks, w.Guard); !needed && c.AllClaimed() {
 		return nil
 	}
@@ -115,27 +98,24 @@ func (w *Plan) Claims() *Claims {
 
 func newClaims(rewind uint64) *Claims {
 	const none = history.NoID
-	return &Claims{rewind: rewind, reached: none, asked: none, watched: none, wokenAt: none, overtaken: none,
-		before: none, newest: none, left: none, leftForNew: none}
-}
-
-func (m *Mark) nameBits() uint64 {
-	h := xxhash.Sum64String(m.Step.Name)
-	return 1<<(h%64) | 1<<(h>>8%64) | 1<<(h>>16%64)
+	return &Claims{rewind: rewind, asked: none, watched: none, wokenAt: none, overtaken: none}
 }
 
 // Reopen is for a step for which the code asks after its claims were done. It returns new ones if the step is overtaken.
 func (m *Mark) Reopen(g *history.Guard) *Claims {
-	if !m.dormant || m.Has(history.RunAgain, g) {
+	if !m.NeedsDecision(g) {
 		return nil
 	}
 	return newClaims(m.rewind)
 }
 
+// NeedsRecount reports whether release 0.6 has left steps that the code must claim, and that c lacks.
+func (c *Claims) NeedsRecount() bool { return c.doubts > 0 }
+
 // Recount sets the unclaimed steps. marks are those of all steps for which the code has not asked yet.
 func (c *Claims) Recount(marks []*Mark, g *history.Guard) {
 	var numbers, replies []int32
-	c.earlier = 0
+	c.earlier, c.doubts = 0, 0
 	for _, m := range marks {
 		switch {
 		case !m.MustBeClaimed(g):
@@ -180,72 +160,30 @@ func (c *Claims) AllClaimed() bool { return c.StepsClaimed() && !c.OwesReplies()
 func (c *Claims) StepsClaimed() bool { return len(c.unclaimed) == 0 && c.earlier == 0 }
 
 // Done reports whether the rule will hold no further step back.
-func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched && c.doubts == 0 }
+func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched }
 
 // Claim notes that the code has asked for a step. Earlier copies of c stay as they are.
 func (c *Claims) Claim(m *Mark, g *history.Guard) {
-	if c.recognize(m); !m.InForce {
-		return
-	}
-	number := int32(never - 1)
-	if c.Knows(m) {
-		number = m.Step.Number
-	}
-	set := &c.replies
-	if !m.isReply() {
-		set, c.reached, c.overtaken, c.left = &c.unclaimed, max(c.reached, number), c.wokenAt, c.newest
-	}
 	switch {
 	case !m.MustBeClaimed(g):
-	case c.Knows(m):
-		*set = c.withBits(*set, 0, number)
-	default:
+	case !c.Knows(m):
 		c.earlier--
+	case m.isReply():
+		c.replies = c.withBits(c.replies, 0, m.Step.Number)
+	default:
+		c.unclaimed = c.withBits(c.unclaimed, 0, m.Step.Number)
 	}
 }
 
-// Ask notes that the code wants a step to run. A fallback that has failed, too, must not run beside its first choice.
+// Ask notes that the code wants a step to run.
 func (c *Claims) Ask(m *Mark) {
 	if c.Knows(m) {
 		c.asked = max(c.asked, m.Step.Number)
 	}
-	if c.recognize(m); m != nil && m.Again {
-		c.left = c.newest
-	} else if m != nil {
-		c.left, c.leftForNew = max(c.left, c.before), c.before
-	}
 }
 
-// recognize ends the doubt about a step for which the code asks.
-func (c *Claims) recognize(m *Mark) {
-	if c.Knows(m) && m.doubtful {
-		c.doubts, m.doubtful = c.doubts-1, false
-	}
-}
-
-// Hold is [Claims.Ask] for a decision that is held.
-func (c *Claims) Hold(m *Mark, id int32) {
-	c.Ask(m)
-	c.newest = max(c.newest, id)
-}
-
-// BeginTurn must be called before the claims and requests of a turn. last is the last decision so far.
-func (c *Claims) BeginTurn(last int32) { c.before, c.newest = last, last }
-
-// Wake notes that the code gets a message that it did not have before the rewind. last is its last decision so far.
+// Wake notes that the code gets a timer or a message. last is its last decision so far.
 func (c *Claims) Wake(last int32) { c.wokenAt = last }
-
-// IsOvertaken reports whether the code may have replaced a held step, although it still asks for it. id is
-// the decision that does, and asksForMore says that the code asks for a new step, too.
-func (c *Claims) IsOvertaken(m *Mark, id int32, asksForMore bool, g *history.Guard) bool {
-	if !m.Again {
-		doubtful := c.doubts > 0 && m.nameBits()&^c.doubtful == 0
-		return doubtful && id <= c.left && m.Step.Kind != history.StepMessage && c.StepsClaimed() && !m.Has(history.RunAgain, g)
-	}
-	followed := m.woken <= c.asked || m.woken != never && id <= c.leftForNew
-	passed := m.dormant || m.woken <= c.reached || followed && m.Step.Before != history.WasUndone
-	return !m.Has(history.RunAgain, g) && (passed || id <= c.overtaken || m.reordered && asksForMore)
-}
 
 // Holds reports whether a step must wait for unclaimed ones.
 func (c *Claims) Holds(m *Mark, g *history.Guard) bool {
@@ -259,6 +197,6 @@ func (c *Claims) Holds(m *Mark, g *history.Guard) bool {
 	case c.earlier > 0 || !c.Knows(m):
 		return true
 	}
-	last := c.base + int32(8*len(c.unclaimed)-bits.LeadingZeros8(c.unclaimed[0])) - 1
-	return last >= m.after
+	set := new(big.Int).SetBytes(c.unclaimed)
+	return c.base+int32(set.TrailingZeroBits()) < m.Step.Number || c.base+int32(set.BitLen())-1 >= m.after
 }

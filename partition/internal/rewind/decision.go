@@ -36,6 +36,7 @@ type Decision struct {
 	Settled   bool                // the code gets its failure again; see keepSettled
 	timerName string              // see [history.Note]
 	refuses   bool                // likewise
+	items     []history.Item
 
 	// retries is the first try of a further one. retriedBy is the newest further try of a first one.
 	retries, retriedBy *Decision

@@ -13,7 +13,7 @@ import (
 // Mark is what the rule of a rewind needs to know of one step; see [Claims].
 type Mark struct {
 	Step *history.PlannedStep
-	// InForce says that the step may have acted, and that the code must ask for it again.
+	// InForce says that the code must ask for the step again: it may have acted, or it is to stay failed.
 	InForce bool
 	// Again says that it runs again. Failure is then what the code gets with [history.KeepFailure]; nil: it has none.
 	Again   bool
@@ -21,23 +21,20 @@ type Mark struct {
 
 	// rewind is the [Claims].rewind whose numbers the mark has. 0: the step has no place in that history.
 	rewind uint64
-	// The steps from the number after on may have replaced this one. Those from woken on may have done so
-	// although it was still open.
-	after, woken int32
-	// reordered is set if a timer or a message has followed its outcome. Now it comes first.
-	reordered bool
-	// dormant is set for an overtaken step that has failed before the cut. The history does not say whether a timer is
-	// its back-off, so the code may ask for it at any time, or never; see [Mark.Reopen]. The same holds if the rewind
-	// repeats a wait.
+	// after is the first number of the later steps that must be claimed before it runs.
+	after int32
+	// overtaken is set if a later step may have replaced it; see overtaken.go.
+	overtaken bool
+	// dormant is set if such a step has failed before the cut. The history does not say whether a timer is its back-off,
+	// so the code may ask for it at any time, or never; see [Mark.Reopen].
 	dormant bool
-	// doubtful is set for a step behind the cut that the code may have replaced, until it asks for it with the old input.
-	doubtful bool
 }
 
 // never is beyond the numbers of all steps.
 const never = math.MaxInt32
 
-// MarkField stores a mark that may be nil.
+// MarkField stores a mark that may be nil. Release 0.6 has stored from where on a step might be overtaken, and whether
+// one with its name might be.
 func MarkField(c *pack.Codec, v **Mark) {
 	rows.NestedField(c, *v != nil, 10, func() {
 		m := rows.OrNew(v)
@@ -47,10 +44,16 @@ func MarkField(c *pack.Codec, v **Mark) {
 		rows.ValueField(c, &m.Failure)
 		pack.Number(c, &m.rewind)
 		pack.Number(c, &m.after)
-		pack.Number(c, &m.woken)
-		c.Bool(&m.reordered)
+		from, reordered, doubtful := int32(0), false, false
+		if m.Again && !m.overtaken {
+			from = never
+		}
+		pack.Number(c, &from)
+		c.Bool(&reordered)
 		c.Bool(&m.dormant)
-		c.Bool(&m.doubtful)
+		if c.Bool(&doubtful); c.W == nil {
+			m.overtaken, m.InForce = m.Again && (from != never || reordered || m.dormant), m.InForce || doubtful
+		}
 	})
 }
 
@@ -63,7 +66,7 @@ func NewStep(kind history.StepKind, name string, target history.InstanceID) *Mar
 // followed, so it waits for all others, and all others wait for it.
 func (m Mark) Earlier() *Mark {
 	m.Step = new(*m.Step)
-	m.Step.After, m.rewind, m.after, m.woken, m.reordered = nil, 0, 0, never, false
+	m.Step.After, m.rewind, m.after = nil, 0, 0
 	return &m
 }
 
@@ -73,7 +76,7 @@ func (m *Mark) Claimed() *Mark {
 		return nil
 	}
 	claimed := *m
-	claimed.InForce, claimed.doubtful = false, false
+	claimed.InForce = false
 	return &claimed
 }
 
@@ -93,7 +96,12 @@ func (m *Mark) IsDormant() bool { return m.dormant }
 
 // KeepsFailure reports whether the operator has chosen not to run the step again. m may be nil.
 func (m *Mark) KeepsFailure(g *history.Guard) bool {
-	return m != nil && m.Again && m.Step.Before != history.WasUndone && m.Has(history.KeepFailure, g)
+	return m != nil && m.Again && m.hasFailure() && m.Has(history.KeepFailure, g)
+}
+
+// hasFailure is false for a step that is redone.
+func (m *Mark) hasFailure() bool {
+	return m.Step.Before != history.WasUndone && m.Step.Before != history.WasCompleted
 }
 
 // MarkOf returns the mark of the step to which a decision belongs.
@@ -119,79 +127,62 @@ func (w *Plan) Unsettled(d *Decision) (m *Mark, awaited *Decision) {
 
 // markSteps gives each step its mark. The tries must have been joined and settled.
 func (w *Plan) markSteps() {
-	p := w.Past
-	chains := w.chains()
-	order, undos, ending := p.order(chains), p.undosByStep(), w.ending()
-	var failed *int32        // the step to which the run goes back
-	keptUndo := int32(never) // the first undo so far that the history loses only because an earlier step is redone
+	undos := w.Past.undosByStep()
+	var failed *int32 // the step to which the run goes back
 	w.marks = make(map[*Decision]*Mark)
-	for i, s := range w.steps {
+	for _, s := range w.steps {
 		last := s.last()
-		m := &Mark{Step: new(s.describe()), rewind: w.identity(), woken: never}
+		m := &Mark{Step: new(s.describe()), rewind: w.identity(), after: never}
 		w.marks[s.first()] = m
 		u := undos[last.ID]
 		if u != nil && (last.Void || s.completed() || !w.reruns(s)) {
 			m.Step.Before, m.Step.Failure = history.WasUndone, ""
 		}
-		if undo := s[0].Undo; undo != nil && w.forgets(p, undo) {
+		if undo := s[0].Undo; undo != nil && w.forgets(w.Past, undo) {
 			m.Step.Reason = history.ReasonUndoForgotten
-		} else if undo != nil && p.RowOf(undo.Since) >= w.Cut && s.mayHaveActed() {
-			keptUndo = min(keptUndo, s.number())
 		}
-		if last.Skipped || last.Void && u == nil {
+		if last.Skipped || last.Void && u == nil && m.IsForgottenUndo() {
 			continue
 		}
-		m.InForce = !last.Void && s.mayHaveActed() && w.isLost(s)
+		if m.Again = last.Void || !s.completed() && last.IsStep() && !last.Settled; m.Again && !last.Void {
+			m.Failure = last.keptFailure()
+		} else if last.Void && u != nil { // what has followed its undo may rely on that
+			m.after = u.Since
+		}
+		// With another input, a step that stays failed would be a new one, and act beside its fallback.
+		staysFailed := !s.completed() && !m.IsForgottenUndo() && (last.Settled || m.KeepsFailure(w.Guard))
+		m.InForce = !last.Void && (s.mayHaveActed() || staysFailed) && w.isLost(s)
 		if slices.Contains(s, w.from) {
 			failed = new(s.number())
-		} else if m.InForce && s.first().Row >= w.failedIn {
+		} else if m.InForce && s.mayHaveActed() && s.first().Row >= w.failedIn {
 			m.Step.After = failed
 		}
-		askedAnew := last.IsWork() && s.first().Row >= w.Cut && !s.completed()
-		if m.Again = last.Void || !s.completed() && last.IsStep() && !last.Settled; !m.Again {
-			m.doubtful = askedAnew
-			continue
-		}
-		// Whatever has followed the first failure may be the answer to any failure.
-		end := s.endedIn()
-		if m.after, m.Failure = order.first[min(end, w.failedIn)], last.keptFailure(); last.Void && s.completed() {
-			m.after = u.Since
-		} else if last.Void { // its outcome was unknown, so the code may have replaced it long before the undo
-			m.after, m.Failure = min(m.after, u.Since), nil
-		} else if undo := s[0].Undo; undo != nil && !m.IsForgottenUndo() { // its saga goes on with the other undos in any case
-			by := p.undoing[undo.Since].By
-			m.after = max(m.after, by[len(by)-1].ID+1)
-		} else { // code that does not claim that undo relies on its step
-			m.after = min(m.after, keptUndo)
-		}
-		passed := !ending.wanted(s) // the code may have gone past it, whatever has woken it
-		if m.Step.Kind == history.StepLocal && (!passed || !slices.ContainsFunc(s, (*Decision).backsOffAtCut)) && !(w.reruns(s) && s.surrounds(w.steps[i+1:])) {
-			continue // nothing else happens while it runs
-		}
-		next := s.first().Row + 1
-		if last.backsOffAtCut() {
-			next = chains.firstTry(s).Row + 1
-		}
-		switch {
-		case last.Void && s.completed(): // what came while it ran has not replaced it
-			m.woken = order.wokenFrom(end)
-		case passed:
-			m.woken = min(order.first[next], chains.beginsFrom(order.first[chains.firstTry(s).Row+1]))
-		default:
-			m.woken = min(order.wokenFrom(next), chains.beginsFrom(order.wokenBeside(chains.firstTry(s))))
-		}
-		if !s.completed() && (s[0].Undo == nil || m.IsForgottenUndo()) { // a redo may put the cut before its fallback
-			m.after = min(m.after, m.woken)
-		}
-		wokenLater := order.wokenFrom(max(end, w.Cut)) != never
-		m.reordered = (last.Void || last.Failed()) && wokenLater
-		if wokenLater && !s.completed() { // that comes first now, and may lead to the steps that have answered the failure
-			m.woken = min(m.woken, max(order.first[end], s.number()+1))
-		}
-		m.doubtful = askedAnew && m.woken != never
-		backsOffAnew := w.WaitsAgain != nil && s.first().Row < w.Cut && !slices.ContainsFunc(s, w.IsResumed)
-		m.dormant = (backsOffAnew || !w.reruns(s)) && m.woken <= chains.lastBesides(s)
 	}
+	w.findNews()
+	w.markOvertaken()
+}
+
+// findNews sets [Plan].hasNews and [Plan].wokenIn.
+func (w *Plan) findNews() {
+	for row := w.Cut; row < int64(len(w.Past.Rows)); row++ {
+		if slices.ContainsFunc(w.Past.Rows[row], func(e history.Event) bool { return IsSent(e.Body) }) {
+			w.hasNews, w.wokenIn = true, row
+		}
+	}
+	for _, d := range w.Past.Decisions {
+		if d.hasExpired() && d.OutcomeRow >= w.Cut {
+			w.hasNews, w.wokenIn = true, max(w.wokenIn, d.OutcomeRow)
+		}
+		w.hasNews = w.hasNews || !d.Void && d.IsWork() && d.EndedIn() >= w.Cut && (d.HasResult() || d.Settled)
+	}
+	if w.Past.HasUntaken {
+		w.hasNews, w.wokenIn = true, int64(len(w.Past.Rows))
+	}
+}
+
+// IsSent reports whether an event is a message that somebody has sent to the code.
+func IsSent(b history.Body) bool {
+	return b.Kind() == history.KindEventRaised || b.Kind() == history.KindUpdateRequested
 }
 
 // isLost reports whether the code knows nothing of a step's effect until it asks for the step again.
@@ -201,74 +192,6 @@ func (w *Plan) isLost(s step) bool {
 	}
 	return s.last().Row >= w.Cut && (s.kind() != history.StepLocal || s[0].Local != nil) &&
 		(s.kind() != history.StepCall || s.completed() || s[0].Settled)
-}
-
-// order says which decisions have followed an episode.
-type order struct {
-	first []int32 // by episode: the lowest ID that it or a later one could give
-	wakes []int64 // the episodes with a timer or a message, except timers that only led to a retry of an activity
-	// quietUntil has, by the first try of a chain, the episode up to which only its own back-offs have woken the code.
-	// Each may be a sleep of the code, so it counts for all other steps.
-	quietUntil map[*Decision]int64
-}
-
-func (p *Past) order(c chains) (o order) {
-	next := int32(0)
-	o.quietUntil = make(map[*Decision]int64)
-	for row, events := range p.Rows {
-		o.first = append(o.first, next)
-		timers, messages := 0, 0
-		var retried *Decision
-		for _, e := range events {
-			switch b := e.Body.(type) {
-			case *history.EventRaised, *history.UpdateRequested:
-				messages++
-			case *history.TimerFired:
-				if d := p.Decisions[b.TimerID]; d != nil && d.hasExpired() {
-					timers++
-				}
-			}
-			if next = max(next, e.ID+1); IsFurtherTry(e.Body) {
-				timers--
-			} else if first := c.first[p.Decisions[e.ID]]; first != nil {
-				retried = first
-			}
-		}
-		if timers == 1 && messages == 0 && retried != nil && o.wokenBeside(retried) == never {
-			o.quietUntil[retried] = int64(row)
-		}
-		if timers > 0 || messages > 0 {
-			o.wakes = append(o.wakes, int64(row))
-		}
-	}
-	o.first = append(o.first, next) // a late outcome has the episode behind the last
-	if p.wakesAfterEnd() {
-		o.wakes = append(o.wakes, int64(len(p.Rows)))
-	}
-	return o
-}
-
-// wakesAfterEnd reports whether a timer or a message has come too late for the history. The code gets it after a rewind.
-func (p *Past) wakesAfterEnd() bool {
-	for _, d := range p.Decisions {
-		if d.hasExpired() && d.OutcomeRow == int64(len(p.Rows)) {
-			return true
-		}
-	}
-	return p.HasUntaken
-}
-
-// wokenFrom returns the first ID after the first timer or message from an episode on.
-func (o order) wokenFrom(row int64) int32 {
-	if i, _ := slices.BinarySearch(o.wakes, row); i < len(o.wakes) {
-		return o.first[o.wakes[i]]
-	}
-	return never
-}
-
-// wokenBeside is [order.wokenFrom] for the time since the first try of a chain, without the back-offs of that chain.
-func (o order) wokenBeside(first *Decision) int32 {
-	return o.wokenFrom(max(first.Row, o.quietUntil[first]) + 1)
 }
 
 // Rerun is a step that runs again if the code asks for it, and of which nothing else is kept: it is redone, is the

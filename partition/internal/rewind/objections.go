@@ -89,7 +89,7 @@ func (w *Plan) isUnanswered(d *Decision) bool {
 }
 
 // unrepeatableSteps returns the activities that run again although they are to run at most once, and may have acted.
-// Their services have no idempotency keys. The tries must have been joined and settled.
+// Their services have no idempotency keys, or their keys belong to another input. The tries must have been joined and settled.
 func (w *Plan) unrepeatableSteps() (names stepnames.List) {
 	for _, d := range w.Past.InDecidedOrder() {
 		if w.isUnrepeatable(d) {
@@ -100,14 +100,22 @@ func (w *Plan) unrepeatableSteps() (names stepnames.List) {
 }
 
 func (w *Plan) isUnrepeatable(d *Decision) bool {
-	return d.isAtMostOnce() && d.Tries.Unclear && !d.Void && !d.Skipped && w.RunsAgain(d) &&
+	return (d.isAtMostOnce() && d.Tries.Unclear || d.hasLostKey()) && !d.Void && !d.Skipped && w.RunsAgain(d) &&
 		!w.Held[d.ID] && !w.keepsFailure(d)
+}
+
+// hasLostKey reports whether a step may have acted with another input, and so with another key.
+func (d *Decision) hasLostKey() bool {
+	return history.StandsForUnknown(d.TaskKey()) || d.Local != nil && history.StandsForUnknown(d.Local.Key)
 }
 
 func (w *Plan) whyUnrepeatable() string {
 	if len(w.Unrepeatable) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s is to run at most once, and may have had its effect; "+
-		"ask its service: if it has, do the remaining work by hand; otherwise add --allow-repeats", w.Unrepeatable)
+	risk := "is to run at most once, and may have had its effect"
+	if slices.ContainsFunc(w.steps, func(s step) bool { return s[0].hasLostKey() && slices.ContainsFunc(s, w.isUnrepeatable) }) {
+		risk = "may have had its effect with another input, and would run with a new key"
+	}
+	return fmt.Sprintf("%s %s; ask its service: if it has, do the remaining work by hand; otherwise add --allow-repeats", w.Unrepeatable, risk)
 }

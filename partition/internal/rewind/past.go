@@ -90,7 +90,7 @@ func (p *Past) Fork(row int64, e history.ExecutionID) {
 
 func (p *Past) Add(e history.Event, row int64, execution history.ExecutionID) {
 	if e.ID != history.NoID {
-		p.Decisions[e.ID] = &Decision{Event: e, Row: row, execution: execution, DecidedBy: execution, CanceledRow: -1, askedRow: -1}
+		p.Decisions[e.ID] = &Decision{Event: e, Row: row, execution: execution, DecidedBy: execution, CanceledRow: -1, askedRow: -1, items: e.Items()}
 	}
 	if of, ok := history.OutcomeOf(e.Body); ok && p.Decisions[of] != nil {
 		if k := e.Body.Kind(); k != history.KindEntityLockGranted && k != history.KindPlaceGranted { // grants are not given again

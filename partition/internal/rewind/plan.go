@@ -15,8 +15,6 @@ type Options struct {
 	KeepsCancellation bool
 	// OnWorker is set if an SDK of the Durable Task protocol has run the code.
 	OnWorker bool
-	// WasGuarded is set if the run has had a rewind with a guard before. Releases up to 0.6 could make one without.
-	WasGuarded bool
 	// Held are the decisions that an earlier rewind still held back when the server ended the run.
 	Held map[int32]bool
 	// LostMessages is set if that end has dropped messages which the code was to get again.
@@ -41,6 +39,9 @@ type Plan struct {
 	earlier []*Mark
 	wrapped map[*Decision]bool // see [Past.wrapped]
 	waits   map[int64]bool     // the episodes that have started a timer that is open at the cut
+	// hasNews is set if the code gets an old outcome, timer or message again. wokenIn is the episode of the last timer or message.
+	hasNews bool
+	wokenIn int64
 }
 
 // NewPlan chooses the way of a rewind, also if that is refused.

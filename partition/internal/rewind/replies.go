@@ -35,7 +35,7 @@ func (w *Plan) markReplies() {
 		if u.Failure != nil {
 			line.Before, line.Failure = history.WasFailed, ShownFailure(u.Failure)
 		}
-		w.Replies = append(w.Replies, Reply{&Mark{Step: line, InForce: true, rewind: w.identity(), woken: never}, u})
+		w.Replies = append(w.Replies, Reply{&Mark{Step: line, InForce: true, rewind: w.identity()}, u})
 	}
 }
 

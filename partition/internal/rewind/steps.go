@@ -79,23 +79,6 @@ func (s step) mayHaveActed() bool {
 	return s.completed() || slices.ContainsFunc(s, (*Decision).MayHaveActed)
 }
 
-// surrounds reports whether one of the later steps has begun between its tries.
-func (s step) surrounds(later []step) bool {
-	i := slices.IndexFunc(later, func(l step) bool { return l.kind() != history.StepWait })
-	return i >= 0 && later[i].number() < s.last().ID
-}
-
-// endedIn returns the episode in which the code has got its outcome, or has canceled it.
-func (s step) endedIn() int64 {
-	end := s.last().EndedIn()
-	for _, row := range []int64{s.last().askedRow, s.last().CanceledRow} {
-		if row >= 0 {
-			end = min(end, row)
-		}
-	}
-	return end
-}
-
 // shownFailureBytes bounds [history.PlannedStep].Failure.
 const shownFailureBytes = 120
 

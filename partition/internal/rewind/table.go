@@ -30,7 +30,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	for _, r := range w.Replies {
 		marks = append(marks, r.Mark)
 	}
-	waits, claims, undos := NewLines(append(marks, w.earlier...), w.Guard), w.Claims(), w.Past.undosByStep()
+	waits, undos := NewLines(append(marks, w.earlier...), w.Guard), w.Past.undosByStep()
 	for i, s := range w.steps {
 		m, d := marks[i], s.last()
 		if d.Skipped || m.Step.Kind == history.StepWait && backOffs[d.Row] && d != w.from {
@@ -43,10 +43,10 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 		case reason != "":
 			line.Fate, line.Reason = history.FateDecide, reason
 		case m.Again && w.reruns(s) && !m.KeepsFailure(w.Guard) && !m.IsForgottenUndo():
-			line = waits.Held(m, claims != nil && claims.IsOvertaken(m, never, false, w.Guard))
+			line = waits.Held(m, m.NeedsDecision(w.Guard))
 		case d == w.WaitsAgain:
 			line.Fate, line.Reason = history.FateRun, history.ReasonWaitsAgain
-		case m.MustBeClaimed(w.Guard) && !forgotten[d.ID]:
+		case m.MustBeClaimed(w.Guard) && s.mayHaveActed() && !forgotten[d.ID]:
 			line = m.Unclaimed()
 		default:
 			line.Fate, line.Reason = history.FateKeep, w.whyKept(s, m, forgotten[d.ID])
@@ -158,7 +158,10 @@ func (l *Lines) Held(m *Mark, overtaken bool) history.PlannedStep {
 	if m.Again && m.Has(history.RunAgain, l.guard) {
 		return line
 	}
-	i, _ := slices.BinarySearch(l.numbers, m.after)
+	i := 0
+	if len(l.numbers) > 0 && l.numbers[0] >= line.Number {
+		i, _ = slices.BinarySearch(l.numbers, m.after)
+	}
 	if i < len(l.numbers) && l.numbers[i] == line.Number {
 		i++
 	}
@@ -172,7 +175,7 @@ func (l *Lines) Held(m *Mark, overtaken bool) history.PlannedStep {
 		line.Fate, line.Reason, line.Awaits = history.FateDecide, history.ReasonOvertaken, nil
 	}
 	if overtaken || m.Again && line.Awaits != nil {
-		if line.Choices = []history.Choice{history.RunAgain}; line.Before != history.WasUndone {
+		if line.Choices = []history.Choice{history.RunAgain}; m.hasFailure() {
 			line.Choices = []history.Choice{history.KeepFailure, history.RunAgain}
 		}
 	}

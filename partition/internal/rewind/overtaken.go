@@ -1,0 +1,181 @@
+package rewind
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/shell"
+	"github.com/reprise-run/reprise/internal/stepnames"
+)
+
+// No history tells a fallback from any other step. So a step without a result is overtaken if a later one may have acted,
+// unless the code has declared the two independent. Only the operator can let an overtaken step run.
+
+// followers counts steps by their items, so that one pass from the last step to the first finds all that are overtaken.
+type followers struct {
+	steps  int
+	groups map[int32]*followerGroup
+}
+
+type followerGroup struct {
+	steps int
+	items map[int32]*followers
+}
+
+func (f *followers) add(items []history.Item) {
+	if f.steps++; len(items) == 0 {
+		return
+	}
+	if f.groups == nil {
+		f.groups = make(map[int32]*followerGroup)
+	}
+	in := items[0]
+	if f.groups[in.Group] == nil {
+		f.groups[in.Group] = &followerGroup{items: make(map[int32]*followers)}
+	}
+	g := f.groups[in.Group]
+	if g.steps++; g.items[in.Index] == nil {
+		g.items[in.Index] = &followers{}
+	}
+	g.items[in.Index].add(items[1:])
+}
+
+// overtake reports whether any of them is not independent of a step with these items. f may be nil.
+func (f *followers) overtake(items []history.Item) bool {
+	if f == nil || f.steps == 0 {
+		return false
+	}
+	if len(items) == 0 {
+		return true
+	}
+	g := f.groups[items[0].Group]
+	return g == nil || g.steps < f.steps || g.items[items[0].Index].overtake(items[1:])
+}
+
+// undoGroup has all undos: a saga goes on with the others if one fails.
+const undoGroup = -1
+
+// itemsOf returns the items of a decision.
+func itemsOf(d *Decision) []history.Item {
+	if d.Undo != nil {
+		return append([]history.Item{{Group: undoGroup, Index: d.Undo.By[0].ID}}, d.items...)
+	}
+	return d.items
+}
+
+// markOvertaken sets [Mark].overtaken. A later step that has not acted counts if both may now run side by side, and
+// the code has not started them together.
+func (w *Plan) markOvertaken() {
+	earlier, tries := w.Past.earlierTries(w.Past.InDecidedOrder()), make(map[*Decision][]step)
+	for _, s := range w.steps { // each try of a child or a call is a step of its own
+		if first := earlier[earlier[s[0]]]; first != nil {
+			earlier[s[0]] = first
+		}
+		first := cmp.Or(earlier[s[0]], s[0])
+		tries[first] = append(tries[first], s)
+	}
+	var later followers
+	if slices.ContainsFunc(w.earlier, func(m *Mark) bool { return m.MustBeClaimed(w.Guard) && !m.isReply() }) {
+		later.add(nil)
+	}
+	var together []*Decision // they run again, and have begun in one episode
+	for _, begun := range slices.Backward(w.steps) {
+		first, acted, again := begun[0], false, false
+		if len(together) > 0 && together[0].Row != first.Row {
+			for _, d := range together {
+				later.add(itemsOf(d))
+			}
+			together = nil
+		}
+		succeeded := false // if a later try has, and this one still runs again, the tries were a loop
+		for _, s := range slices.Backward(tries[first]) {
+			m := w.marks[s.first()]
+			if s.kind() == history.StepWait || m.IsForgottenUndo() {
+				continue
+			}
+			m.overtaken = m.Again && !s.completed() && (succeeded || later.overtake(itemsOf(first)))
+			m.dormant, succeeded = m.overtaken && !w.reruns(s), succeeded || s.completed() && !s.last().Void
+			gone := s.last().Void && m.Step.Before == history.WasUndone || w.Held[s.number()] && s.first().Row < w.Cut && s.last().Outcome == nil
+			acted = acted || s.mayHaveActed() && !gone && (!m.InForce || m.MustBeClaimed(w.Guard))
+			again = again || w.reruns(s) && !m.KeepsFailure(w.Guard) && (w.hasNews || slices.ContainsFunc(s, w.IsResumed))
+		}
+		if acted {
+			later.add(itemsOf(first))
+		} else if again {
+			together = append(together, first)
+		}
+	}
+}
+
+// NeedsDecision reports whether the step is overtaken, and the operator has not said what becomes of it.
+func (m *Mark) NeedsDecision(g *history.Guard) bool {
+	return m.overtaken && !m.Has(history.RunAgain, g) && !m.KeepsFailure(g)
+}
+
+// RefuseOvertaken refuses a rewind that would run an overtaken step again. The plan must have been settled.
+func (w *Plan) RefuseOvertaken() error {
+	var names stepnames.List
+	keep := ""
+	for _, s := range w.steps {
+		if m := w.marks[s.first()]; !m.dormant && m.NeedsDecision(w.Guard) {
+			if names = names.With(m.Step.Name); len(names) == 1 && m.Step.Before != history.WasUndone {
+				keep = "add --keep-failure " + shell.Join(names) + " if one has; "
+			}
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return NotRewindable(Refuse(history.ObjectionDecision, "%s would run again, but later steps may have replaced it; %sadd --run-again %s only if none has",
+		names, keep, shell.Join(names[:1])))
+}
+
+// ActedAfter reports whether a step that may have replaced a decision may have acted.
+func (p *Past) ActedAfter(d *Decision) bool {
+	var later followers
+	for _, other := range p.Decisions {
+		if other.ID > d.ID && other.MayHaveActed() {
+			later.add(itemsOf(other))
+		}
+	}
+	return later.overtake(itemsOf(d))
+}
+
+// Held is a step that the code has asked for after the rewind, and that has not begun.
+type Held struct {
+	*Mark
+	ID int32 // of its decision
+}
+
+// Overtaken returns the IDs of the held steps that need a decision. Besides those that the plan has found, these are the steps
+// after which the code has asked for a new one. Old outcomes and messages come at once, so it may have taken them for slow.
+func (c *Claims) Overtaken(held []Held, g *history.Guard, itemsOf func(i int) ([]history.Item, error)) (map[int32]bool, error) {
+	found := make(map[int32]bool)
+	exposed := func(h Held) bool {
+		return (h.Again || h.ID <= c.wokenAt) && h.Step.Kind != history.StepMessage && !h.Has(history.RunAgain, g)
+	}
+	first := slices.IndexFunc(held, exposed)
+	var fresh, woken followers // the new steps, and those of them that have followed the last timer or message
+	for i := len(held) - 1; first >= 0 && i >= first; i-- {
+		h := held[i]
+		isNew := h.Step.Before == history.WasNotAsked
+		found[h.ID] = h.Again && exposed(h) && (h.overtaken || h.ID <= c.overtaken)
+		if !isNew && fresh.steps == 0 {
+			continue
+		}
+		items, err := itemsOf(i)
+		if err != nil {
+			return nil, err
+		}
+		if exposed(h) && (h.Again && fresh.overtake(items) || woken.overtake(items)) {
+			found[h.ID] = true
+		}
+		if isNew {
+			if fresh.add(items); h.ID > c.wokenAt {
+				woken.add(items)
+			}
+		}
+	}
+	return found, nil
+}
