@@ -130,6 +130,14 @@ func TestDecisionsInBulk(t *testing.T) {
 			guarded, filter := client.Change{Action: history.Rewind, Guard: &history.Guard{}}, client.Filter{}
 			decided := client.Change{Action: history.Rewind, Guard: guarded.Guard.With(history.Decision{Choice: history.Ignore, Step: kioskNumber.Name()})}
 			if !beforehand {
+				if n, err := sumRewinds(t.Context(), w.Client(), filter, guarded); err != nil || n.Objections[history.ObjectionDecision] != 1 ||
+					n.Steps[0].Name != kioskDo.Name() || !slices.Contains(n.Steps[0].Choices, history.KeepFailure) {
+					t.Errorf("dry run without a decision: %+v, %v", n, err)
+				}
+				w.changesAll(filter, guarded, 0, 0, 1)
+			}
+			guarded.Guard = decide(history.RunAgain, kioskDo.Name()).Guard
+			if !beforehand {
 				w.changesAll(filter, guarded, 1, 0, 0)
 				w.changesAll(filter, decided, 0, 0, 0)
 				filter.WaitsFor = "decision"

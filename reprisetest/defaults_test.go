@@ -169,8 +169,10 @@ func TestRewindPaysNobodyTwice(t *testing.T) {
 		s.start("")
 		s.want(history.Failed, "", "Bob")
 		repaired.Store(true)
-		s.must(s.c.Rewind(t.Context(), "order", ""))
-		s.want(history.Running, `does not ask again for "pay"`, "Bob") // the payout to Bob might have replaced that to Ann
+		if err := s.c.Rewind(t.Context(), "order", ""); !errors.Is(err, client.ErrRefused) { // the payout to Bob might have replaced that to Ann
+			t.Fatalf("the rewind: %v", err)
+		}
+		s.want(history.Failed, "", "Bob")
 		s.must(s.c.RewindWith(t.Context(), "order", decide(history.RunAgain, pay.Name())))
 		s.want(history.Completed, "", "Bob Ann")
 	})

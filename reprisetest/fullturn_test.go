@@ -112,7 +112,7 @@ func TestParallelCallsWithOneDocument(t *testing.T) {
 				}
 				n.Crash()
 				broken.Store(false)
-				must(n.Client().RewindWith(ctx, "review", decide(history.RunAgain, activity.Name()))) // later turns may have begun other calls
+				must(n.Client().RewindWith(ctx, "review", decide(history.RunAgain, activity.Name(), child.Name(), read.Name())))
 				pause := verify("review")
 				if hub, err := n.Client().TaskHub(ctx); err != nil || c.kind != "children" && hub.Bytes > 1.1e6 {
 					t.Errorf("%d bytes are stored: %v", hub.Bytes, err)

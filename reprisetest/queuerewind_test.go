@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/oldrules"
 )
 
@@ -46,7 +47,7 @@ func TestNothingOfARewoundRunGoesOnWithoutPlace(t *testing.T) {
 		q.want("b=working")
 
 		repaired.Store(true)
-		q.must(q.c.Rewind(q.Context(), "a", ""))
+		q.must(q.c.RewindWith(q.Context(), "a", decide(history.RunAgain, helper.Name())))
 		q.want("a=queued child=Failed asked=Failed")
 		q.Crash()
 		time.Sleep(time.Minute) // until the code has a host again

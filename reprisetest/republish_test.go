@@ -100,7 +100,7 @@ func (n *newsroom) rewind(id reprise.InstanceID, undone history.Undone) error {
 	n.mu.Lock()
 	n.life++
 	n.mu.Unlock()
-	return n.Client().RewindWith(n.t.Context(), id, client.RewindOptions{Undone: undone})
+	return n.Client().RewindWith(n.t.Context(), id, client.RewindOptions{Undone: undone, Guard: decide(history.RunAgain, "research").Guard})
 }
 
 // read returns the items when the instance has ended.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -160,8 +161,7 @@ func TestWaitThatEndsLateKeepsDoubtsAndGuardsRewinds(t *testing.T) {
 		if _, err := h.Result(ctx); err == nil || !unknown.Load() {
 			t.Fatalf("the order has ended with %v; the card's outcome was unknown: %v", err, unknown.Load())
 		}
-		succeeds(t, h.Rewind(ctx, ""))
-		if state := settles(t, node); state != "parked" || cards.Load() != 1 {
+		if state := rewindsTo(t, node, decide(history.RunAgain, ship.Name())); state != "asks" || cards.Load() != 1 {
 			t.Errorf("the order is %s after %d calls of the card", state, cards.Load())
 		}
 	})

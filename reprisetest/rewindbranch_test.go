@@ -120,7 +120,12 @@ func TestRewindPaysOnceIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 				if w.breaks(); c.second {
 					w.ends("order", w.rewind(""), history.Failed, "")
 				}
-				w.parks(w.rewind(c.undone), "")
+				opts := decide(history.KeepFailure, parcel.Name())
+				opts.Undone = c.undone
+				if state := rewindsTo(t, w.Client(), opts); state != "asks" {
+					t.Errorf("the order is %s", state)
+				}
+				w.hasDone("")
 			})
 		})
 	}

@@ -160,7 +160,7 @@ func TestRewoundRetryKeepsTheOutcomeOfAReplacedChild(t *testing.T) {
 		q.startBuying()
 		q.wantBuying(true, "declined")
 		for range 2 {
-			q.must(q.c.RewindWith(q.Context(), "parent", decide(history.RunAgain, buyingChild.Name())))
+			q.must(q.c.RewindWith(q.Context(), "parent", decide(history.RunAgain, buyingChild.Name(), obedient.Name())))
 			q.wantBuying(true, "declined")
 		}
 	}, bindTwoTries(&charges, 1))
@@ -174,7 +174,9 @@ func TestDisplacedRetryKeepsTheOutcomeOfItsLastTry(t *testing.T) {
 		q.startBuying()
 		q.wantBuying(true, "")
 		q.start(newestOnly, "new")
-		q.must(q.c.RewindWith(q.Context(), "parent", decide(history.Ignore, buyingChild.Name()))) // it makes no second try
+		opts := decide(history.Ignore, buyingChild.Name()) // it makes no second try
+		opts.Guard = opts.Guard.With(history.Decision{Choice: history.RunAgain, Step: obedient.Name()})
+		q.must(q.c.RewindWith(q.Context(), "parent", opts))
 		q.wantBuying(true, "newer")
 	}, bindTwoTries(&charges, 2))
 }
@@ -205,7 +207,8 @@ func TestRewindThatNeverRanKeepsItsChildren(t *testing.T) {
 		repaired.Store(true)
 		q.start(onePerKey, "other")
 		q.want("other=working")
-		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		again := decide(history.RunAgain, charge.Name())
+		q.must(q.c.RewindWith(q.Context(), "parent", again))
 		q.want("child=queued")
 		q.must(q.c.Terminate(q.Context(), "child", nil))
 		q.wantBuying(true, "terminated")
@@ -213,7 +216,6 @@ func TestRewindThatNeverRanKeepsItsChildren(t *testing.T) {
 		if err := q.c.Rewind(q.Context(), "parent", ""); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "before its code went on") {
 			q.Fatalf("the second rewind: %v", err)
 		}
-		again := decide(history.RunAgain, charge.Name())
 		again.Undone = again.Undone.AllowRepeats()
 		q.must(q.c.RewindWith(q.Context(), "parent", again))
 		q.wantBuying(false, "unknown=false: the end")

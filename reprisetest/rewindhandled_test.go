@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -44,8 +45,8 @@ func TestRewindRepeatsNoStepThatTheCodeHasReplaced(t *testing.T) {
 		return errors.Join(slept, orInvoice(o, err))
 	}
 	for name, c := range map[string]struct {
-		pays  func(o *reprise.Orchestration) error
-		parks bool
+		pays func(o *reprise.Orchestration) error
+		asks bool
 	}{
 		"activity": {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5"); return orInvoice(o, err) }, true},
 		"retried":  {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5", twice); return orInvoice(o, err) }, true},
@@ -163,16 +164,43 @@ func TestRewindRepeatsNoStepThatTheCodeHasReplaced(t *testing.T) {
 					}
 					mended.Store(true)
 					want, paid := "Completed", int32(1)
-					if c.parks {
-						want, paid = "parked", payments.Load()
+					if c.asks {
+						want, paid = "asks", payments.Load()
 					}
-					succeeds(t, h.Rewind(ctx, ""))
-					if state := settles(t, node); state != want || payments.Load() != paid {
+					if state := rewindsTo(t, node, decide(history.RunAgain, ship.Name())); state != want || payments.Load() != paid {
 						t.Errorf("%s with %d payments, want %s with %d", state, payments.Load(), want, paid)
 					}
 				})
 			})
 		}
+	}
+}
+
+// rewindsTo rewinds "order", and returns its status in the end, or "asks" if it needs a decision at once or later.
+func rewindsTo(t *testing.T, c *client.Client, opts client.RewindOptions) string {
+	t.Helper()
+	err := c.RewindWith(t.Context(), "order", opts)
+	if errors.Is(err, client.ErrRefused) && strings.Contains(err.Error(), "may have replaced it") {
+		return "asks"
+	}
+	succeeds(t, err)
+	return strings.Replace(settles(t, c), "parked", "asks", 1)
+}
+
+// asks checks that a rewind is refused because of an overtaken step.
+func (w *kiosk) asks(request error) {
+	w.t.Helper()
+	w.refused(request, "may have replaced it")
+	w.hasDone("")
+}
+
+// hasDone checks the effects since the last check.
+func (w *kiosk) hasDone(effects string) {
+	w.t.Helper()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if got := strings.Join(w.effects, " "); got != effects {
+		w.t.Fatalf("the effects are %q, want %q", got, effects)
 	}
 }
 
@@ -202,14 +230,14 @@ func TestRewindRepeatsNoStepThatDependsOnAnError(t *testing.T) {
 			price, missing := kioskDo.Call(o, "90")
 			_, err := kioskDo.Call(o, "pay-"+cmp.Or(price, "100"))
 			return errors.Join(missing, err)
-		}, effects: "pay-100", rewind: "parks"},
+		}, effects: "pay-100", rewind: "asks"},
 		"a default in a loop that looks like a retry": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			price, first := kioskChild.Call(o, "90")
 			kioskDo.Start(o, "pay-"+cmp.Or(price, "100"))
 			slept := o.Sleep(time.Second)
 			_, second := kioskChild.Call(o, "90")
 			return errors.Join(first, slept, second)
-		}, effects: "pay-100", rewind: "parks"},
+		}, effects: "pay-100", rewind: "asks"},
 		"a refund without a saga": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			_, paid := kioskDo.Call(o, "pay")
 			_, err := kioskDo.Call(o, "ship")
@@ -217,7 +245,7 @@ func TestRewindRepeatsNoStepThatDependsOnAnError(t *testing.T) {
 				_, paid = kioskUndo.Call(o, "pay")
 			}
 			return errors.Join(err, paid)
-		}, effects: "pay -pay", rewind: "parks"},
+		}, effects: "pay -pay", rewind: "asks"},
 		"a cancellation": {payWithRebate, func(ctx context.Context, c *client.Client) error {
 			return client.Attach(c, kioskOrder, "order").Cancel(ctx)
 		}, "pay-100", "is refused"},
@@ -231,8 +259,8 @@ func TestRewindRepeatsNoStepThatDependsOnAnError(t *testing.T) {
 				}
 				w.ends("order", err, history.Failed, c.effects)
 				switch w.breaks(); c.rewind {
-				case "parks":
-					w.parks(w.rewind(""), "")
+				case "asks":
+					w.asks(w.rewind(""))
 				default:
 					w.refused(w.rewind(""), "take the cancellation back")
 				}
@@ -250,7 +278,7 @@ func TestRunAgainRepeatsNothingIfTheCodeHasOnlyCollectedErrors(t *testing.T) {
 		}, "ship")
 		w.fails(kioskOrder, "pay")
 		w.breaks()
-		w.parks(w.rewind(""), "")
+		w.asks(w.rewind(""))
 		w.ends("order", w.decide(history.RunAgain, kioskDo.Name()), history.Completed, "ship")
 	})
 }
@@ -287,6 +315,6 @@ func TestRewindParksIfALoopHasPaidAtItsSecondTry(t *testing.T) {
 		}, "pay")
 		time.AfterFunc(10*time.Second, func() { w.breaks() }) // of simulated time, between the two tries
 		w.fails(kioskOrder, "pay")
-		w.parks(w.rewind(""), "")
+		w.asks(w.rewind(""))
 	})
 }

@@ -370,13 +370,16 @@ func TestUnknownStepStaysListedThroughARewind(t *testing.T) {
 		}
 		return stayCharge.Call(o, day)
 	}
-	withFallback := func(o *reprise.Orchestration, day int) (int, error) {
-		_, err := stayCharge.Call(o, day)
+	// The redo gives the first step another number, so the code does not claim the second, and the charge is held.
+	held := func(o *reprise.Orchestration, day int) (_ int, err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		number, err := reprise.Step(o, &saga, stayBook, stayUnbook, day).Await(o)
 		if err != nil {
-			_, failed := stayBook.Call(o, day)
-			err = errors.Join(err, failed)
+			return 0, err
 		}
-		return day, err
+		_, charged := reprise.All(o, stayBook.Start(o, 100+number), stayCharge.Start(o, day))
+		return day, charged
 	}
 	terminate := func(w *inn) { w.settle(w.c.Terminate(w.t.Context(), w.id, nil)) }
 	dismiss := func(w *inn) {
@@ -392,9 +395,9 @@ func TestUnknownStepStaysListedThroughARewind(t *testing.T) {
 		"unclaimed, terminated": {byNumber, terminate, 1},
 		"unclaimed, ignored":    {byNumber, func(w *inn) { w.rewind("", "stay.charge") }, 1},
 		"unclaimed, dismissed":  {byNumber, dismiss, 0},
-		"held, dismissed":       {withFallback, dismiss, 0},
-		"held, terminated":      {withFallback, terminate, 1},
-		"held, run again":       {withFallback, func(w *inn) { w.rewind("", "stay.book") }, 0},
+		"held, dismissed":       {held, dismiss, 0},
+		"held, terminated":      {held, terminate, 1},
+		"held, run again":       {held, func(w *inn) { w.rewind("", "stay.book") }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {

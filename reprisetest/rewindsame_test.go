@@ -68,7 +68,9 @@ func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
 					}
 					validFrom.Add(-1)
 					// Only the comparison of inputs then keeps a payment from running again.
-					err = c.RewindWith(t.Context(), h.ID(), decide(history.Ignore, check.Name(), pay.Name(), child.Name()))
+					opts := decide(history.Ignore, check.Name(), pay.Name(), child.Name())
+					opts.Guard = opts.Guard.With(history.Decision{Choice: history.RunAgain, Step: check.Name()})
+					err = c.RewindWith(t.Context(), h.ID(), opts)
 				}
 			})
 		})
@@ -210,8 +212,10 @@ func TestRedoRepeatsNoStepThatFollowedTheFailure(t *testing.T) {
 		}, "ship")
 		w.fails(kioskOrder, "pay receipt-1 -book")
 		w.breaks()
-		w.parks(w.rewind(history.RedoUndone), "")
-		w.parks(w.decide(history.RunAgain, kioskDo.Name()), "ship")
+		w.asks(w.rewind(history.RedoUndone))
+		again := decide(history.RunAgain, kioskDo.Name())
+		again.Undone = history.RedoUndone
+		w.parks(w.Client().RewindWith(t.Context(), "order", again), "ship")
 	})
 }
 

@@ -133,6 +133,9 @@ func (j judge) parkReason(p park) {
 		if s.Kind != history.StepActivity && s.Kind != history.StepLocal || s.Reason == history.ReasonOvertaken || callsNoService(s.Name) {
 			continue
 		}
+		if s.Before == history.WasFailed || s.Before == history.WasCanceled { // it is to stay so, and says nothing of an effect
+			continue
+		}
 		path, known := pathOf(programOf(j.program.Steps[0].Path), s.Name)
 		acted := slices.ContainsFunc(j.requests, func(q request) bool { return (!known || q.Path == path) && q.life < j.life() && q.succeeded() })
 		if !acted && !countsAsBegun.excuses(s.Before == history.WasUnknown) {

@@ -38,13 +38,13 @@ var hedgeWaits = repaired(Rewind, Step{Do: Hedge, With: features{Apologizes}, St
 // TestGuardedRewinds says which programs must run on. The judge alone would accept a guard that always parks.
 func TestGuardedRewinds(t *testing.T) {
 	limited := func(steps ...Step) Step { return Step{Do: Parallel, With: features{TwoAtOnce}, Steps: steps} }
-	runs, keepsFailure := Tally{ranOn: 1}, Tally{parked: 1, "keep-failure": 1}
+	runs, runsAgain, keepsFailure := Tally{ranOn: 1}, Tally{ranOn: 1, "run-again": 1}, Tally{ranOn: 1, "keep-failure": 1}
 	tests := []struct {
 		name    string
 		program Program
 		want    Tally
 	}{
-		{"a later clock", repaired(Rewind, beside(pay())), runs},
+		{"a later clock", repaired(Rewind, beside(pay())), runsAgain},
 		{"an event", repaired(Rewind, beside(step(Event))), runs},
 		{"one failure in a fan-out", repaired(Rewind, limited(pay(Down), pay(Slow), pay(), pay())), runs},
 		{"all slots of a fan-out", repaired(Rewind, limited(pay(Down), pay(Down), pay(), pay())), Tally{parked: 1, "run-again": 1}},

@@ -61,7 +61,8 @@ func (o *order) rewind(id reprise.InstanceID, r Repair, undone history.Undone) e
 	if slices.Contains(o.with, Foresees) {
 		opts.Guard = opts.Guard.With(o.harmless(plan, history.Ignore, history.RunAgain, history.KeepResult)...)
 	}
-	if plan, err = o.plan(id, opts); err != nil {
+	plan, decided, err := o.decideOvertaken(id, &opts)
+	if err != nil {
 		return err
 	}
 	if plan.Stage != history.PlanProposed { // it has not failed
@@ -75,6 +76,10 @@ func (o *order) rewind(id reprise.InstanceID, r Repair, undone history.Undone) e
 	if err = o.client.RewindWith(o.ctx, id, opts); err == nil {
 		o.made, o.hasParked = map[reprise.InstanceID][]history.Decision{}, false
 		o.tally[ranOn]++
+		for _, p := range decided {
+			o.tally[string(p.decision.Choice)]++
+		}
+		o.parks = append(o.parks, decided...)
 	} else if errors.Is(err, client.ErrRefused) {
 		o.tally[turnedDown]++
 		if rewindways.OnlyRepeats(&plan) {
@@ -88,6 +93,27 @@ func (o *order) rewind(id reprise.InstanceID, r Repair, undone history.Undone) e
 		}
 	}
 	return err
+}
+
+// decideOvertaken adds a harmless decision for each step that a later one may have replaced, and returns the plan with them.
+func (o *order) decideOvertaken(id reprise.InstanceID, opts *client.RewindOptions) (plan history.Plan, decided []park, err error) {
+	for {
+		if plan, err = o.plan(id, *opts); err != nil {
+			return plan, nil, err
+		}
+		before := len(decided)
+		for _, s := range plan.Steps {
+			line := history.Plan{Steps: []history.PlannedStep{s}}
+			open := o.harmless(line, history.RunAgain, history.KeepFailure)
+			if s.Reason == history.ReasonOvertaken && len(open) > 0 && !opts.Guard.Has(history.RunAgain, s.Name) && !opts.Guard.Has(history.KeepFailure, s.Name) {
+				opts.Guard, decided = opts.Guard.With(open[0]), append(decided, park{id, line, open[0]})
+				break
+			}
+		}
+		if len(decided) == before {
+			return plan, decided, nil
+		}
+	}
 }
 
 // overrules reports whether the operator allows repeats after a refusal. Behind other reasons, the judge could not

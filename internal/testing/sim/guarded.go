@@ -15,7 +15,7 @@ import (
 )
 
 // purchase is the input of an orchestration whose first card fails. It pays with the second, fails to ship, and
-// apologizes. After a guarded rewind it needs two decisions. Each number is the token of an activity.
+// apologizes. Its rewind needs two decisions. Each number is the token of an activity.
 type purchase struct {
 	First, Second, Ship, Sorry uint64
 	InChild, Local             bool
@@ -26,8 +26,8 @@ var (
 	firstCard = reprise.NewActivity[job, uint64]("sim.first_card")
 	apology   = reprise.NewActivity[job, uint64]("sim.apology")
 
-	// purchaseDecisions are in the order in which a purchase needs them.
-	purchaseDecisions = []history.Decision{{Choice: history.KeepFailure, Step: firstCard.Name()}, {Choice: history.Ignore, Step: apology.Name()}}
+	keepFirstCard = history.Decision{Choice: history.KeepFailure, Step: firstCard.Name()}
+	ignoreApology = history.Decision{Choice: history.Ignore, Step: apology.Name()}
 )
 
 func bindPurchases(r *reprise.Registry, w *workshop) {
@@ -63,14 +63,14 @@ func runPurchase(o *reprise.Orchestration, p purchase) (uint64, error) {
 type purchasing struct {
 	purchase
 	ref   api.InstanceRef
-	guard *history.Guard // nil means the same as one without decisions
+	guard *history.Guard // of the first rewind
 }
 
 func (c *client) purchase() {
 	token := c.rng.Uint64() >> 12
 	p := purchasing{purchase: purchase{token, token + 1, token + 2, token + 3, c.rng.IntN(3) == 0, c.rng.IntN(3) == 0}}
-	if c.rng.IntN(2) == 0 {
-		p.guard = &history.Guard{}
+	if p.guard = runAgain(delicate.Name()).With(keepFirstCard); c.rng.IntN(2) == 0 { // otherwise it parks for the apology
+		p.guard = p.guard.With(ignoreApology)
 	}
 	c.workshop.breakAll(p.First, p.Ship)
 	var ok bool
@@ -121,11 +121,10 @@ func (c *client) decide(p purchasing) error {
 		return err
 	}
 	c.explain(p.ref)
-	for _, d := range purchaseDecisions {
-		if slices.ContainsFunc(preview.Plan.Steps, func(s history.PlannedStep) bool { return s.Name == d.Step && slices.Contains(s.Choices, d.Choice) }) {
-			c.decided.Add(1)
-			return c.rewindGuarded(p.ref, &history.Guard{Decisions: []history.Decision{d}})
-		}
+	d := ignoreApology
+	if slices.ContainsFunc(preview.Plan.Steps, func(s history.PlannedStep) bool { return s.Name == d.Step && slices.Contains(s.Choices, d.Choice) }) {
+		c.decided.Add(1)
+		return c.rewindGuarded(p.ref, &history.Guard{Decisions: []history.Decision{d}})
 	}
 	return fmt.Errorf("it has parked, and offers none of the expected choices: %+v", preview.Plan)
 }
