@@ -60,6 +60,8 @@ type EntityState struct {
 type EntitiesParams struct {
 	// Prefix is the beginning of the IDs, such as @account@.
 	Prefix string `json:"prefix,omitempty"`
+	// Key selects the entities of any name that have this key. They come on one page, without payloads.
+	Key string `json:"key,omitempty"`
 	// From selects the entities that were last modified at or after this time.
 	From time.Time `json:"modifiedFrom,omitzero"`
 	// To selects those that were last modified before this time.

@@ -11,7 +11,7 @@ import (
 var (
 	ListSchedules = declare[ScheduleListParams, ScheduleList](Operation{
 		Name: "ListSchedules", Need: Reader,
-		Summary: "Lists a page of the schedules of a task hub, in no useful order.",
+		Summary: "Lists a page of the schedules of a task hub, in the order of their names.",
 	})
 	GetSchedule = declare[ScheduleName, schedule.View](Operation{
 		Name: "GetSchedule", Need: Reader,

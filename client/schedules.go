@@ -147,7 +147,7 @@ func (s *Schedules) List(ctx context.Context) iter.Seq2[schedule.View, error] {
 	}
 }
 
-// Page returns a page of the schedules, in no useful order. cursor is next of the page before, or empty; next is
+// Page returns a page of the schedules, in the order of their names. cursor is next of the page before, or empty; next is
 // empty after the last page. A page has at most 100, which is also what limit 0 means.
 func (s *Schedules) Page(ctx context.Context, cursor string, limit int) (views []schedule.View, next string, err error) {
 	page, err := Do(ctx, s.client, api.ListSchedules, api.ScheduleListParams{Cursor: cursor, Limit: limit})

@@ -52,7 +52,10 @@ type QueuedRun struct {
 type QueueQuery struct {
 	Queue string  `json:"queue"`
 	Key   *string `json:"key,omitempty"`
-	// From is the first key of the page.
+	// ByBacklog asks for the keys with the most waiting runs first. Keys move in that order, so a later page may repeat or
+	// miss one. It has no effect if the queue has more than 50,000 keys, or if From is a key.
+	ByBacklog bool `json:"byBacklog,omitempty" msgpack:"-"`
+	// From is the first key of the page, or Next of the page before.
 	From string `json:"from,omitempty"`
 	// Max bounds each list of the answer. 0: 100.
 	Max int `json:"max,omitempty"`
@@ -61,8 +64,9 @@ type QueueQuery struct {
 // QueueDetail answers a [QueueQuery].
 type QueueDetail struct {
 	QueueState
-	// KeyStates are sorted by key. Next is the first key of the next page; empty: there is none.
+	// KeyStates are sorted by key, or by their waiting runs if ByBacklog is set. Next is From of the next page; empty: there is none.
 	KeyStates []QueueKeyState `json:"keyStates"`
+	ByBacklog bool            `json:"byBacklog,omitempty" msgpack:"-"`
 	Next      string          `json:"next,omitempty"`
 	// Holders and Waiters are the first runs of the key, if the query names one. Waiters are in their order.
 	Holders []QueuedRun `json:"holders,omitempty"`

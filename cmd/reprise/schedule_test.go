@@ -61,7 +61,7 @@ func (b *scheduleBackend) schedule(r api.ScheduleName) (schedule.View, error) {
 }
 
 func (b *scheduleBackend) schedules(api.ScheduleListParams) (api.ScheduleList, error) {
-	return api.ScheduleList{Schedules: []schedule.View{{Spec: schedule.Spec{Name: "weekly"}, Warnings: []string{"its days have changed"}}, shownSchedule()}}, nil
+	return api.ScheduleList{Schedules: []schedule.View{shownSchedule(), {Spec: schedule.Spec{Name: "weekly"}, Warnings: []string{"its days have changed"}}}}, nil
 }
 
 // last returns the last command that changed something.

@@ -19,7 +19,11 @@ func (m *Rooms) bindQueues(h api.Handlers) {
 		if q.Max, err = keysPerPage(q.Max); err != nil {
 			return d, err
 		}
-		d, err = m.Flow.Queue(ctx, c.Hub, q)
+		if q.ByBacklog {
+			d, err = m.Flow.queueByBacklog(ctx, c.Hub, q)
+		} else {
+			d, err = m.Flow.Queue(ctx, c.Hub, q)
+		}
 		d.KeyStates = notNull(d.KeyStates)
 		return d, err
 	})
@@ -40,7 +44,7 @@ func (m *Rooms) bindSchedules(h api.Handlers) {
 		if q.Limit <= 0 || q.Limit > maxSchedulesPerPage {
 			q.Limit = maxSchedulesPerPage
 		}
-		list.Schedules, list.Cursor, err = m.Flow.Schedules(ctx, c.Hub, q.Cursor, q.Limit)
+		list.Schedules, list.Cursor, err = m.Flow.schedulesByName(ctx, c.Hub, q.Cursor, q.Limit)
 		return list, err
 	})
 	api.Bind(h, api.GetSchedule, func(ctx context.Context, c api.Call, r api.ScheduleName) (schedule.View, error) {

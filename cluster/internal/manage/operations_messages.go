@@ -115,10 +115,16 @@ func (m *Rooms) bindEntities(h api.Handlers) {
 		e, err := m.Runs.Entity(ctx, api.EntityStatusRequest{Entity: c.Instance(p.ID), State: true})
 		return entityState(e), err
 	})
-	api.Bind(h, api.ListEntities, func(ctx context.Context, c api.Call, p api.EntitiesParams) (api.EntityList, error) {
-		page, err := m.Runs.Entities(ctx, EntitiesQuery{
+	api.Bind(h, api.ListEntities, func(ctx context.Context, c api.Call, p api.EntitiesParams) (_ api.EntityList, err error) {
+		q := EntitiesQuery{
 			Hub: c.Hub, Prefix: history.EntityPrefix(p.Prefix), From: p.From, To: p.To, State: p.Payloads, Transient: p.Transient, Limit: p.Limit, Token: p.Cursor,
-		})
+		}
+		var page EntitiesList
+		if p.Key != "" {
+			page, err = m.Runs.entitiesWithKey(ctx, q, p.Key)
+		} else {
+			page, err = m.Runs.Entities(ctx, q)
+		}
 		list := api.EntityList{Cursor: page.Token}
 		for _, e := range page.Entities {
 			list.Entities = append(list.Entities, entityState(e))

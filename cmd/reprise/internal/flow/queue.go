@@ -53,7 +53,7 @@ func queueShowCommand(p *cli.Program) *cobra.Command {
 	var page keyPage
 	cmd := &cobra.Command{
 		Use:     "show NAME",
-		Short:   "Show the limits and keys of a queue, or the runs of one key",
+		Short:   "Show the limits of a queue and its keys by backlog, or the runs of one key",
 		Example: "  reprise queue show runs\n  reprise queue show runs --key acme     who has the places, and who waits?",
 		Args:    oneQueue,
 	}
@@ -64,7 +64,7 @@ func queueShowCommand(p *cli.Program) *cobra.Command {
 			return err
 		}
 		key := givenKey(cmd)
-		d, err := c.Queues().Get(ctx, history.QueueQuery{Queue: args[0], Key: key, From: page.from, Max: page.limit})
+		d, err := c.Queues().Get(ctx, history.QueueQuery{Queue: args[0], Key: key, ByBacklog: true, From: page.from, Max: page.limit})
 		switch {
 		case err != nil:
 			return withMeant(ctx, err, args[0], c.Queues().List, func(q history.QueueState) string { return q.Name })

@@ -3,7 +3,6 @@ package flow
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -35,7 +34,6 @@ func scheduleListCommand(p *cli.Program) *cobra.Command {
 			}
 			all = append(all, v)
 		}
-		slices.SortFunc(all, func(a, b schedule.View) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
 		if t.Output == "json" {
 			return p.PrintJSON(struct {
 				Schedules []schedule.View `json:"schedules"`
