@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/profiles"
 	"github.com/reprise-run/reprise/internal/parse"
 )
@@ -25,8 +26,9 @@ const healthPatience = 5 * time.Second
 // HTTPHandler serves /metrics, /healthz, /readyz and /safe-to-stop, and with [Config].Pprof
 // /debug/pprof. People sign in at /sign-in. The node serves it at [Config].HTTPAddr. A program with
 // its own HTTP server can add it there, at the root.
-func (n *Node) HTTPHandler() http.Handler {
-	web := n.Web()
+func (n *Node) HTTPHandler() http.Handler { return n.httpHandler(n.Web()) }
+
+func (n *Node) httpHandler(web access.Web) http.Handler {
 	reader := api.Need{Role: api.RoleRead, Where: api.Somewhere}
 	admin := api.Need{Role: api.RoleAdminister, Where: api.Everywhere}
 	mux := http.NewServeMux()
@@ -118,7 +120,11 @@ func (n *Node) serveHTTP() error {
 	if err != nil {
 		return listenError("HTTP address", n.cfg.HTTPAddr, err)
 	}
-	handler := withConsole(n.console, n.HTTPHandler())
+	web := n.Web()
+	if n.console != nil {
+		web.Home = consolePath + "/"
+	}
+	handler := withConsole(n.console, n.httpHandler(web))
 	if n.cfg.WrapHTTP != nil {
 		handler = n.cfg.WrapHTTP(n, handler)
 	}

@@ -71,5 +71,5 @@ func (w Web) finishFlow(out http.ResponseWriter, r *http.Request) {
 			w.Control.log.Warn(`got no refresh token for a session; the issuer may need "consent: true" in the access file`, "issuer", f.Issuer, "more", more)
 		}
 	}
-	w.show(out, http.StatusOK, signIn{Next: localPath(to)})
+	w.show(out, http.StatusOK, signIn{Next: w.localPath(to)})
 }

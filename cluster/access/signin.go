@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"errors"
 	"html/template"
 	"net/http"
@@ -95,7 +96,7 @@ func (w Web) SignIn(mux *http.ServeMux) {
 		caller, err := w.Control.learnCaller(r.Context(), call.Credentials)
 		switch {
 		case err == nil:
-			page.Caller, page.To = caller.Name, localPath(page.To)
+			page.Caller, page.To = caller.Name, w.localPath(page.To)
 		case errors.Is(err, errBadToken):
 			_ = w.Control.holdBack(r.Context(), err) // the page asks for another one
 		}
@@ -104,10 +105,10 @@ func (w Web) SignIn(mux *http.ServeMux) {
 	mux.Handle("POST /sign-in", sameOrigin.Handler(http.HandlerFunc(w.takeForm)))
 	mux.Handle("POST /sign-out", sameOrigin.Handler(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if err := w.closeSession(out, r); err != nil {
-			w.show(out, http.StatusOK, signIn{Problem: "This browser is signed out, but " + err.Error() + "."})
+			w.show(out, http.StatusOK, signIn{Problem: "This browser is signed out, but " + err.Error() + ".", To: pageOf(r)})
 			return
 		}
-		http.Redirect(out, r, "/sign-in", http.StatusSeeOther)
+		leadToSignIn(out, r, pageOf(r))
 	})))
 }
 
@@ -133,16 +134,34 @@ func (w Web) takeForm(out http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		w.fail(out, http.StatusUnauthorized, to, err)
 	default:
-		http.Redirect(out, r, localPath(to), http.StatusSeeOther)
+		http.Redirect(out, r, w.localPath(to), http.StatusSeeOther)
 	}
+}
+
+// leadToSignIn sends a browser to the page where people sign in, and from there to a path, if there is one.
+func leadToSignIn(out http.ResponseWriter, r *http.Request, to string) {
+	page := "/sign-in"
+	if to != "" {
+		page += "?" + url.Values{"to": {to}}.Encode()
+	}
+	http.Redirect(out, r, page, http.StatusSeeOther)
+}
+
+// pageOf returns the path of the page that has posted a form; empty if it is not known. [sameOrigin] has checked the site.
+func pageOf(r *http.Request) string {
+	from, err := url.Parse(r.Referer())
+	if err != nil || from.Path == "" || from.Path == "/sign-in" {
+		return ""
+	}
+	return from.RequestURI()
 }
 
 // localPath returns a page of this server, also if the text leads elsewhere. Browsers drop tabs and line ends,
 // which [url.Parse] allows in a fragment, and [http.Redirect] can turn a fragment into the path.
-func localPath(to string) string {
+func (w Web) localPath(to string) string {
 	u, err := url.Parse(to)
 	if err != nil || u.Scheme != "" || u.Host != "" || !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") || strings.ContainsAny(to, "\\\t\r\n") {
-		return "/sign-in"
+		return cmp.Or(w.Home, "/sign-in")
 	}
 	return to
 }

@@ -24,6 +24,8 @@ type Web struct {
 	// Local is set if only programs on the same machine can reach the port. It does not count for
 	// requests to other addresses than loopback.
 	Local bool
+	// Home is the path to which a sign-in leads if no other page was asked for. Empty: it only says who is signed in.
+	Home string
 }
 
 // sameOrigin refuses requests that a page of another site makes in the name of a visitor. Programs
@@ -76,9 +78,9 @@ func mayBeForeign(r *http.Request) bool {
 	return wantsPage(r) && (err != nil || from.Host != r.Host)
 }
 
-func wantsPage(r *http.Request) bool {
-	return r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
-}
+func wantsPage(r *http.Request) bool { return r.Method == http.MethodGet && acceptsPage(r) }
+
+func acceptsPage(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
 // call describes a request, without its cookies.
 func (w Web) call(r *http.Request, need api.Need) Call {
@@ -121,7 +123,9 @@ func refuse(out http.ResponseWriter, r *http.Request, err error) {
 		if !strings.HasPrefix(to, "/") {
 			to = r.URL.RequestURI()
 		}
-		http.Redirect(out, r, "/sign-in?"+url.Values{"to": {to}}.Encode(), http.StatusSeeOther)
+		leadToSignIn(out, r, to)
+	case r.Method == http.MethodPost && acceptsPage(r) && r.Referer() != "": // a form, whose page is worth more than an error
+		leadToSignIn(out, r, pageOf(r))
 	case errors.Is(err, ErrIssuerDown):
 		http.Error(out, err.Error(), http.StatusServiceUnavailable)
 	default:
