@@ -77,6 +77,10 @@ func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) 
 	if v.form, found = takeForm(v.query); posts {
 		ctx = v.form.once(ctx, v.query)
 	} else {
+		if len(v.query) == 0 { // the URL of a page that has answered a form
+			redirect(w, "./")
+			return nil
+		}
 		v.query.Del("data") // a link could hide it below empty lines
 		v.query.Del("eventData")
 		if v.form.isOld() || !found && strings.Contains(r.Header.Get("Accept"), "text/html") { // only a browser goes back

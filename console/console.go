@@ -73,6 +73,7 @@ var screens = map[string]screen{
 	"limiters":  {"limiters", "Queues", loadLimiters},
 	"limiter":   {"limiter", "Queues", loadLimiter},
 	"cluster":   {"cluster", "Cluster", loadCluster},
+	"hubs":      {"hubs", "", loadHubs},
 	"revoked":   {"revoked", "Cluster", loadRevoked},
 }
 
@@ -94,8 +95,8 @@ func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err != nil:
 		v.problem(err).serve(w)
-	case name == "" && v.Get("hub") == "" && v.Visitor != nil && v.Visitor.Home != "":
-		redirect(w, v.To("", "hub", v.Visitor.Home))
+	case name == "" && v.Get("hub") == "" && v.home() != "":
+		redirect(w, v.home())
 	case name == "items":
 		c.serveItems(w, r, v)
 	case known && r.Header.Get("Accept") == eventStream:

@@ -150,6 +150,8 @@ func TestEachFormActsOnce(t *testing.T) {
 			{"limiter=l&action=open", ""},
 			{"limiter=l&action=rates", "calls=5/s"},
 			{"action=expiry&stay=30d", ""},
+			{"action=canary", "release=v2&percent=10"},
+			{"action=end-canary", ""},
 		} {
 			fill := func(w *httptest.ResponseRecorder) url.Values {
 				form := fieldsOf(w)
@@ -180,12 +182,27 @@ func TestEachFormActsOnce(t *testing.T) {
 		}
 
 		// These set a state of the cluster or read, so a second time changes nothing. An update has its own test.
-		for _, kind := range []string{"freeze", "node drain", "node replace", "node remove-node", "remove-node", "revoke-certificate", "canary", "withdraw", "query", "update"} {
+		for _, kind := range []string{"freeze", "node drain", "node replace", "node remove-node", "remove-node", "revoke-certificate", "withdraw", "query", "update"} {
 			delete(untested, kind)
 		}
 		if len(untested) > 0 {
 			t.Errorf("add the forms %q to this test", slices.Sorted(maps.Keys(untested)))
 		}
+	})
+}
+
+func TestReloadKeepsALaterCanary(t *testing.T) {
+	withSite(t, func(s *site) {
+		set := func(percent string) url.Values {
+			form := s.dialog("action=canary&release=v2", "")
+			form.Set("release", "v2")
+			form.Set("percent", percent)
+			s.ask("act", form)
+			return form
+		}
+		first := set("50")
+		set("0")
+		s.expect(s.ask("act", first), http.StatusConflict, "has changed since")
 	})
 }
 

@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -195,28 +194,4 @@ func took(in client.Instance, at time.Time) time.Duration {
 		return at.Sub(in.ScheduledStart)
 	}
 	return max(at.Sub(in.Created), 0)
-}
-
-// search leads to the instance with an ID, or else to all whose IDs begin like that.
-func search(ctx context.Context, w http.ResponseWriter, v *visit) error {
-	typed := history.InstanceID(v.Get("q"))
-	id := history.InstanceID(strings.TrimSpace(string(typed)))
-	if id != typed { // the spaces were probably copied by mistake, but an ID can have them
-		if _, err := v.client.Status(client.Dispensable(ctx), typed); err == nil {
-			id = typed
-		}
-	}
-	if id.IsEntity() {
-		redirect(w, v.To("entities", "prefix", id))
-		return nil
-	}
-	switch _, err := v.client.Status(client.Dispensable(ctx), id); {
-	case err == nil, errors.Is(err, client.ErrShed): // that page has actions even then
-		redirect(w, v.Of(id))
-	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrInvalid):
-		redirect(w, v.To("instances", "id-prefix", id))
-	default:
-		return err
-	}
-	return nil
 }

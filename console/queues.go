@@ -38,7 +38,7 @@ func readQueue(ctx context.Context, v *visit, name string) (queue, error) {
 	if err := history.ValidateQueueName(name); err != nil {
 		return queue{}, inputError{err}
 	}
-	d, err := v.client.Queues().Get(ctx, history.QueueQuery{Queue: name, Key: view.key, From: v.Get("cursor"), Max: pageRows})
+	d, err := v.client.Queues().Get(ctx, history.QueueQuery{Queue: name, Key: view.key, ByBacklog: v.name == "queue", From: v.Get("cursor"), Max: pageRows})
 	q := queue{QueueDetail: d, keyView: view, Cursor: d.Next}
 	if view.key == nil {
 		q.Shown = history.QueueKeyState{Set: d.Set, Holding: d.Holding, Waiting: d.Waiting}

@@ -26,7 +26,6 @@ func loadSchedules(ctx context.Context, v *visit) (any, error) {
 	for _, view := range views {
 		l.Schedules = append(l.Schedules, timetable{view})
 	}
-	slices.SortFunc(l.Schedules, func(a, b timetable) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
 	return l, err
 }
 

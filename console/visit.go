@@ -56,8 +56,8 @@ func (v *visit) problem(err error) *page {
 	status, heading := statusOf(err)
 	return &page{visit: v, template: "problem", status: status, Data: struct {
 		Heading, Text string
-		Shed          bool
-	}{heading, sentence(err.Error()), errors.Is(err, client.ErrShed)}}
+		Shed, Foreign bool // Foreign: the visitor may read only other task hubs
+	}{heading, sentence(err.Error()), errors.Is(err, client.ErrShed), v.home() != ""}}
 }
 
 // Reliefs returns the actions of the view that may end an overload. It does not read the cluster.

@@ -2,7 +2,9 @@ package embedded
 
 import (
 	"context"
+	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
@@ -41,12 +43,10 @@ func visitorOf(ctx context.Context, hub history.TaskHub) console.Visitor {
 	caller := access.CallerOf(ctx)
 	has := func(role api.Role) bool { return caller.Check(api.Need{Role: role}, string(hub)) == nil }
 	v := console.Visitor{Name: caller.Name, MayOperate: has(api.RoleOperate), MayAdminister: has(api.RoleAdminister)}
-	v.MayReadAll = caller.Check(api.Need{Role: api.RoleRead, Where: api.Everywhere}, "") == nil
-	if !has(api.RoleRead) {
-		for name, role := range caller.Roles {
-			if other := history.TaskHub(name); role&api.RoleRead != 0 && (v.Home == "" || other < v.Home) {
-				v.Home = other
-			}
+	v.MayReadAll, v.MayAdministerAll = caller.Check(api.ReaderOfAll, "") == nil, caller.Check(api.AdminOfAll, "") == nil
+	for _, name := range slices.Sorted(maps.Keys(caller.Roles)) {
+		if !v.MayReadAll && caller.Roles[name]&api.RoleRead != 0 {
+			v.Hubs = append(v.Hubs, history.TaskHub(name))
 		}
 	}
 	return v

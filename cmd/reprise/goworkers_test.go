@@ -83,7 +83,7 @@ func TestGoWorkersAreShown(t *testing.T) {
 	for _, wrong := range []string{"canary", "canary 1.8", "canary 1.8 101", "canary 1.8 NaN", "canary 1.8 5 --end"} {
 		exits(t, cli.ExitUsage, wrong+" --address "+address)
 	}
-	visitConsole(t, c, http.StatusOK, "act", url.Values{"action": {"canary"}, "release": {"1.8"}, "percent": {"30"}})
+	visitConsole(t, c, http.StatusOK, "act?action=canary", url.Values{"release": {"1.8"}, "percent": {"30"}})
 	for view, want := range map[string][]string{
 		"releases":       {"The canary 1.8 gets 30%", "No: it has open runs", "End the canary"},
 		"":               {"Go workers</a>: 1 of release 1.7 with gpu=yes"},

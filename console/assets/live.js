@@ -46,21 +46,23 @@ function receive(update) {
 
 function lose() {
   const refused = stream.readyState === EventSource.CLOSED; // there was an answer, but no stream
-  const why = refused ? "The server refuses live updates. Reload the page; you may have to sign in." : "Lost the connection to this node. Trying again.";
+  const why = refused ? "The server refuses live updates. Your session may have ended." : "Lost the connection to this node. Trying again.";
   disconnect();
   timer = setTimeout(connect, reconnectAfter);
   const view = `./${location.pathname.split("/").pop()}${location.search}${location.hash}`;
   const links = Object.entries(consoles)
-    .filter(([, url]) => /^https?:/.test(url) && new URL(url).host !== location.host)
+    .filter(([, url]) => ["https:", location.protocol].some(scheme => url.startsWith(scheme)) && new URL(url).host !== location.host)
     .flatMap(([name, url]) => [" ", element("a", { href: new URL(view, url) }, name)]);
-  notify(last.stale ?? why, links.length ? [element("p", {}, "Open this view on", ...links)] : []);
+  const lines = links.length ? [element("p", {}, "Open this view on", ...links)] : [];
+  if (refused) lines.unshift(element("p", {}, element("a", { id: "reload", href: view.split("#")[0] }, "Load the page again"), ", and sign in if it asks."));
+  notify(last.stale ?? why, lines);
   last = {};
 }
 
 // notify shows why the content is old, if it is, and some more lines.
 function notify(stale, lines) {
   old = stale;
-  if (stale) {
+  if (stale && stale !== main.querySelector("[role=alert]")?.textContent) { // the page of an error says it already
     const time = element("time", { dateTime: goodUntil.toISOString() });
     lines.unshift(element("p", {}, element("b", {}, stale), " You see the state of ", time, "."));
   }
