@@ -48,13 +48,13 @@ type tab struct {
 }
 
 // browse starts a browser.
-func browse(t *testing.T, url string) *tab {
+func browse(t *testing.T, url string, more ...chromedp.ExecAllocatorOption) *tab {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(findBrowser(t)), chromedp.DisableGPU,
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.*"))
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // otherwise it refuses to start
 	}
-	ctx, end := chromedp.NewExecAllocator(context.Background(), options...)
+	ctx, end := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
 	t.Cleanup(end)
 	return (&tab{t, ctx}).another(url)
 }
