@@ -45,7 +45,7 @@ type ResumeRequest struct {
 	Identity RequestIdentity
 }
 
-// RewindRequest lets an instance that has failed run on from before its failure.
+// RewindRequest lets an instance run on from before its failure, or from the step that its guard names.
 type RewindRequest struct {
 	Instance InstanceRef
 	Run      Run
@@ -66,6 +66,8 @@ type RewindFindings struct {
 	Refusal   string              // because of another instance, or of its queue
 	// Scheduled says that the schedule of the run must hear of the rewind.
 	Scheduled bool `msgpack:",omitempty"`
+	// Open is set if the run had not ended, so that its parent or its schedule had not heard of it.
+	Open bool `msgpack:",omitempty"`
 }
 
 // RewoundWithParent reports whether a child with this status is rewound when its parent wants it again.

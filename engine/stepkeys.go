@@ -238,7 +238,8 @@ func (ks *Keys) nameChild(child *history.SubOrchestrationInstanceCreated) {
 }
 
 // NewKey returns a key for a request that has its key in its input, or false if the execution has no seed. It records the
-// key. Code that runs again after a rewind gets the same keys again, so that the rewind recognizes the request.
+// key. Code that runs again after a rewind gets the same keys again, so that the rewind recognizes the request,
+// unless that is redone.
 func (ks *Keys) NewKey(request history.Payload, inputs Inputs) (key history.StepKey, ok bool) {
 	ks.x.handle.checkUse("start something")
 	switch {
@@ -250,7 +251,10 @@ func (ks *Keys) NewKey(request history.Payload, inputs Inputs) (key history.Step
 		if ks.x.isFork() {
 			salt = ks.x.self.Execution
 		}
-		key = ks.steps.ofRequests().firstFree(ks.digest(salt, history.KindPatchApplied, "", request, inputs))
+		requests, digest := ks.steps.ofRequests(), ks.digest(salt, history.KindPatchApplied, "", request, inputs)
+		for key = requests.firstFree(digest); ks.steps.has(key); key = requests.firstFree(digest) {
+			requests.indexed()[key] = struct{}{} // a rewind has listed it, because its request is redone
+		}
 		ks.recordRequestKey(key)
 	}
 	return key, !key.IsZero()

@@ -65,7 +65,8 @@ type Note struct {
 	// GaveUp is set on a failed end if the code has needed further episodes or steps to end its work. It is the position
 	// of the episode in which it failed, like ClockRead.
 	GaveUp int64
-	// Releases is set on the outcome of a sub-orchestration: the named releases that have worked for it.
+	// Releases is set on the outcome of a sub-orchestration: the named releases that have worked for it. On a recorded
+	// [OrchestratorStarted], it has the one that has run the local activities of the episode.
 	Releases []string
 	// Refuses is set on an [UpdateCompleted] if the code has never taken the update, also not before a rewind. No rewind
 	// takes that reply back.

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -86,7 +87,9 @@ func (r *Record) Guard() *history.Guard {
 // guardOptions returns the options for the plan of a rewind.
 func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Options, error) {
 	options := rewind.Options{Choice: o.Undone, Guard: o.Guard.With(), OnWorker: r.Worker != nil}
-	options.KeepsCancellation = !o.WithParent
+	// Without a point, the rewind of a canceled run can only be meant to take that back.
+	options.KeepsCancellation = !o.WithParent && (r.Status == history.Failed || options.Guard.From != "")
+	options.FailuresOnly = o.BelowRerunLevel
 	if r.guard == nil {
 		return options, nil
 	}
@@ -98,6 +101,9 @@ func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Optio
 		}
 		for _, h := range all {
 			options.Held[h.id] = true
+		}
+		if len(options.Held) == 0 && options.Guard.From != "" { // it can go back further, and then sets its timers anew
+			break
 		}
 	}
 	return options, nil
@@ -113,12 +119,23 @@ func (w *rewinding) raiseGuard() error {
 		g = w.r.guard
 		g.shown = 0
 		g.stopped = g.stopped.Add(w.pause) // the rewind itself moves the deadline by that
+	} else if err := w.forgetPark(); err != nil {
+		return err
 	}
 	g.choices, g.claims, g.firstNew = &history.Guard{Decisions: w.Guard.Decisions}, w.Claims(), w.r.NextMessage-uint64(len(w.untaken))
 	if w.r.guard, g.hasItems = g, w.hasItems; g.claims != nil {
 		g.reason, g.hadSections = w.reason, w.HasEarlierSteps() || slices.ContainsFunc(w.Past.Rows[w.Cut:], requestsLock)
 	}
 	return w.keepReruns()
+}
+
+// forgetPark deletes what is left of a run that has waited for a decision.
+func (w *rewinding) forgetPark() error {
+	stopped, err := readHeld(w, w.a, stoppedGroup)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(forgetGroup(w, w.r, rows.KeptPrefix(w.a, stoppedGroup), len(stopped)), deleteKept(w, w.r, impasseKey(w.a)))
 }
 
 // hold holds back a step for which the code waits at the cut.

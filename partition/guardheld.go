@@ -111,11 +111,14 @@ func (g *guarded) intercept(e history.Event) (done bool, err error) {
 	intent, acts := history.IntentOf(e.Body)
 	switch again := g.fx.again; {
 	case again != nil && again.Mark != nil && acts:
+		if again.Mark.IsRedone() && e.Body.Kind() != history.KindTaskScheduled { // a child begins anew
+			g.fx.again = nil
+		}
 		return g.holdAs(e, again.Mark, intent.Target)
 	case !acts || rewind.IsFurtherTry(e.Body): // its first try was allowed
 		return false, nil
 	}
-	m, err := takeRerun(g, g.a, g.r, rewind.NewStep(rewind.KindOfIntent(intent), intent.Name, intent.Target), history.PayloadOf(e.Body))
+	m, err := takeRerun(g, g.a, g.r, rewind.NewStep(rewind.KindOfIntent(intent), intent.Name, intent.Target), e.ID, history.PayloadOf(e.Body))
 	if err != nil {
 		return false, err
 	}

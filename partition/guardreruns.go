@@ -32,7 +32,7 @@ func rerunStack(a Address, r *Record, s *history.PlannedStep, input uint64) []by
 func (w *rewinding) keepReruns() error {
 	heights, inline := make(map[string]int32), w.inlineBytes()
 	for _, step := range slices.Backward(w.Reruns()) {
-		if w.r.guard.claims == nil && !step.IsDormant() {
+		if w.r.guard.claims == nil && !step.IsDormant() || step.IsRedone() {
 			continue
 		}
 		if d := step.Activity; d != nil {
@@ -49,13 +49,26 @@ func (w *rewinding) keepReruns() error {
 		}
 		heights[string(stack)]++
 	}
-	return nil
+	return w.keepRedos(inline)
 }
 
 // takeRerun returns the mark of the rerun for which the code asks, and deletes its row. If there is none, it returns asked.
-func takeRerun(s Store, a Address, r *Record, asked *rewind.Mark, input history.Payload) (_ *rewind.Mark, err error) {
-	for _, hash := range []uint64{0, xxhash.Sum64(input)} {
-		stack := rerunStack(a, r, asked.Step, hash)
+// id is the decision.
+func takeRerun(s Store, a Address, r *Record, asked *rewind.Mark, id int32, input history.Payload) (*rewind.Mark, error) {
+	k, err := popRerun(s, a, r, asked.Step, placeOfRedo(id), 0, xxhash.Sum64(input))
+	if k == nil || err != nil {
+		return asked, err
+	}
+	if unused, err := takeOldInput(s, a, r, k); !unused || err != nil {
+		return asked, err
+	}
+	return k.Mark, nil
+}
+
+// popRerun takes the top of the first stack that is not empty. It returns nil if all are.
+func popRerun(s Store, a Address, r *Record, step *history.PlannedStep, inputs ...uint64) (_ *kept, err error) {
+	for _, hash := range inputs {
+		stack := rerunStack(a, r, step, hash)
 		isFree := func(n int) bool {
 			value, readErr := s.Get(rows.PieceKey(keptKey(stack, int32(n)), 0))
 			err = cmp.Or(err, readErr)
@@ -69,9 +82,9 @@ func takeRerun(s Store, a Address, r *Record, asked *rewind.Mark, input history.
 		if err = cmp.Or(err, readErr); err != nil {
 			return nil, err
 		}
-		return k.Mark, deleteKept(s, r, top)
+		return k, deleteKept(s, r, top)
 	}
-	return asked, err
+	return nil, err
 }
 
 // forgetReruns deletes the rows for which an execution has not asked.

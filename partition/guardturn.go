@@ -248,7 +248,7 @@ func (g *guarded) findLocal(next *history.NextLocal) (err error) {
 	if k != nil && k.Mark != nil {
 		g.local = k.Mark
 	} else if err == nil {
-		g.local, err = takeRerun(g, g.a, g.r, rewind.NewStep(history.StepLocal, next.Name, ""), next.Input)
+		g.local, err = takeRerun(g, g.a, g.r, rewind.NewStep(history.StepLocal, next.Name, ""), history.NoID, next.Input)
 		if err == nil && !g.local.Again && g.choices.Has(history.KeepResult, next.Name) {
 			err = g.reuseLocal(next)
 		}

@@ -45,7 +45,7 @@ type kept struct {
 func (k *kept) hasInput() bool { return k.Intent.Kind != 0 }
 
 // isDone reports whether the decision has had its effect, so that nothing happens when the code repeats it.
-func (k *kept) isDone() bool { return len(k.Outcome) > 0 || onlySends(k.Intent) }
+func (k *kept) isDone() bool { return len(k.Outcome) > 0 || onlySends(k.Intent) && !k.Mark.IsRedone() }
 
 // onlySends reports whether a decision has no outcome.
 func onlySends(i history.Intent) bool {
@@ -123,13 +123,19 @@ func keep(s Store, r *Record, key []byte, k kept, inline int) error {
 // keepBeside writes a new row. An earlier rewind may have left one with the same ID. Then the new one gets an ID
 // that no decision has: it only says which of several equal rows comes first.
 func keepBeside(s Store, r *Record, prefix []byte, id int32, k kept, inline int) error {
+	key, err := freeKeptKey(s, prefix, id)
+	if err != nil {
+		return err
+	}
+	return keep(s, r, key, k, inline)
+}
+
+// freeKeptKey returns the key for [keepBeside].
+func freeKeptKey(s Reader, prefix []byte, id int32) ([]byte, error) {
 	for ; ; id += maxPastEvents {
 		key := keptKey(prefix, id)
-		switch there, err := s.Get(rows.PieceKey(key, 0)); {
-		case err != nil:
-			return err
-		case there == nil:
-			return keep(s, r, key, k, inline)
+		if there, err := s.Get(rows.PieceKey(key, 0)); there == nil || err != nil {
+			return key, err
 		}
 	}
 }
@@ -177,7 +183,7 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 	}
 	fx.again, err = fx.kept.take(e, t.Began)
 	if r.guard != nil && err == nil {
-		err = fx.again.updateMark(r.guard.claims, e.ID)
+		err = cmp.Or(fx.again.updateMark(r.guard.claims, e.ID), forgetRedo(s, a, r, fx.again))
 	}
 	if b, ok := e.Body.(*history.TaskScheduled); ok && err == nil {
 		fx.again, err = continueTries(s, a, r, e.ID, b, fx.again)
@@ -193,7 +199,7 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 		return true, returnOutcome(fx.again, e.ID, "", fx)
 	}
 	intent, _ := history.IntentOf(e.Body)
-	return onlySends(intent), nil // the receiver has it
+	return onlySends(intent) && !fx.again.Mark.IsRedone(), nil // the receiver has it
 }
 
 // returnOutcome gives a decision the outcome of a kept one. key is its [history.Note].Key.
@@ -213,11 +219,14 @@ func returnOutcome(k *kept, id int32, key string, fx *Effects) error {
 }
 
 // keepForRewind is called when an instance ends. If it has not completed, it keeps the outcomes that it
-// has not taken. So their activities need not run again if it is rewound.
+// has not taken. So their activities need not run again if it is rewound. What an earlier rewind has kept stays in any
+// case, because only these rows have the old keys of some steps.
 func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 	returned := fx.Returned
 	fx.Returned = nil
-	if r.Status == history.Completed {
+	if r.Status == history.Completed && r.HistoryOf != "" {
+		return nil
+	} else if r.Status == history.Completed {
 		return forgetAllButUntaken(s, a, r)
 	}
 	copied := int64(0)

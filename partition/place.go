@@ -296,6 +296,9 @@ func (w *rewinding) askAgain(fx *Effects) {
 	case PlaceReturning:
 		requestPlace(w.a, w.r, decision, fx)
 	case PlaceHeld:
+		if w.r.HasPlace() { // it has not ended
+			return
+		}
 		if p, s := w.r.Place, w.asked; s != nil && s.Queue.Queue == p.Entry.Queue && s.Queue.Key == p.Entry.Key {
 			p.Ticket, p.State, p.Since = history.Ticket{Run: s.ExecutionID}, PlaceAsked, w.now
 		} else {

@@ -71,7 +71,12 @@ func readPastWith(r Reader, a Address, rec *Record, notes history.Notes, omit fu
 		return true, nil
 	})
 	p.LacksRewind = rec.HistoryOf != "" && p.Execution != "" && p.Execution != rec.Execution
-	p.Execution = rec.Execution
+	if p.Execution = rec.Execution; !rec.Status.Ended() {
+		p.End = &history.ExecutionCompleted{Status: rec.Status}
+	}
+	if len(rec.Releases.Others) == 0 {
+		p.OnlyRelease = rec.Releases.Last
+	}
 	if err == nil && (int64(len(p.Rows)) != rec.Episodes || p.End == nil) {
 		err = fmt.Errorf("found %d episodes, want %d with an end", len(p.Rows), rec.Episodes)
 	}

@@ -73,7 +73,7 @@ func TestReplacedExecutionsStayReadable(t *testing.T) {
 		g.step(talk, talk)
 		g.step(talk)
 		fail()
-		fx, err := Rewind(g.s, anAddress, g.r, RewindOptions{KeepsExecution: true}, at(0))
+		fx, err := Rewind(g.s, anAddress, g.r, RewindOptions{}, at(0))
 		must(t, err)
 		g.resumed(fx)
 		g.turn(nil, call(talk))

@@ -3,6 +3,7 @@ package partition
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -11,7 +12,7 @@ import (
 )
 
 // An instance is rewound in three steps. Its history loses the end, from the episode on in which the
-// first failure arrived that still matters; see package rewind. What had arrived since goes back to the inbox,
+// first failure arrived that still matters, or the operator's step began; see package rewind. What had arrived since goes back to the inbox,
 // without the failures. What the code waited for at that moment is pending again. Then the code runs
 // on from there. What it decided after that moment is kept; see kept.go.
 //
@@ -38,23 +39,33 @@ type RewindOptions struct {
 	Guard *history.Guard
 	// WithParent is set if its parent wants the instance again. It then forgets a cancellation.
 	WithParent bool
-	// KeepsExecution lists the old execution in [Record].Earlier. It needs [history.RerunLevel].
-	KeepsExecution bool
+	// BelowRerunLevel is set until the cluster has [history.RerunLevel]. Then only a failure can be the point, and
+	// [Record].Earlier does not get the old execution.
+	BelowRerunLevel bool
 
 	forecast bool // nothing will be written
 }
 
-// Rewind lets an instance that has ended run on from before its failure. The caller carries out the
-// effects, and then gives the instance a turn. If the error is an [history.ErrNotRewindable], nothing is written.
+// Rewind lets an instance run on from before its failure, or from another step. If it has not ended, all its messages
+// must be stored. The caller carries out the effects, and then gives the instance a turn. If the error is an
+// [history.ErrNotRewindable], nothing is written.
 func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx Effects, err error) {
 	w, err := planRewind(s, a, r, o)
 	if err != nil {
 		return fx, err
 	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), o.Reason
-	if o.KeepsExecution {
+	if !r.Status.Ended() {
+		w.stopTime()
+	}
+	if !o.BelowRerunLevel {
 		fx.since = now // which needs the same format level
 		if err := w.keepExecution(); err != nil {
+			return fx, err
+		}
+	}
+	if !r.Status.Ended() {
+		if err := w.stop(&fx); err != nil {
 			return fx, err
 		}
 	}
@@ -94,6 +105,9 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 	}
 	w.noteRewoundUpdates()
 	w.returnMessages()
+	if err := w.dropMessages(&fx); err != nil {
+		return fx, err
+	}
 	if err := w.raiseGuard(); err != nil {
 		return fx, err
 	}
@@ -159,6 +173,7 @@ func (w *rewinding) shorten() error {
 
 // recallCancellation lets the record show a cancellation that the rewind keeps.
 func (w *rewinding) recallCancellation() {
+	w.r.CancelRequested, w.r.CancelReason = time.Time{}, ""
 	for _, events := range w.Past.Rows[:w.Cut] {
 		for _, e := range events {
 			if b, ok := e.Body.(*history.ExecutionCancelRequested); ok && w.r.CancelRequested.IsZero() {
@@ -180,7 +195,7 @@ func (r *Record) measure(rows [][]history.Event) {
 	}
 }
 
-// returnMessages puts what had arrived back into the inbox, without the failures and the refused updates.
+// returnMessages puts what had arrived back into the inbox, without the failures, the refused updates, and what is dropped.
 func (w *rewinding) returnMessages() {
 	for _, u := range w.reopenedUpdates() {
 		acceptUpdate(w, w.a, w.r, u) // so its repetitions wait
@@ -225,7 +240,8 @@ func (w *rewinding) returnMessages() {
 		}
 	}
 	dropStarts(false)
-	messages = append(messages, w.untaken...)
+	w.untaken = slices.DeleteFunc(w.untaken, w.Drops)
+	messages = append(slices.DeleteFunc(messages, w.Drops), w.untaken...)
 	inline := rows.UnsplitBytes
 	if copiedBytes(messages) > littleCarried {
 		inline = briefCarried

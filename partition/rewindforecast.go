@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"errors"
+
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
@@ -15,13 +17,19 @@ func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f history.
 	o.forecast = true
 	w, err := planRewind(s, a, r, o)
 	if w == nil {
+		if codes := rewind.ObjectionsOf(err); errors.Is(err, history.ErrNotRewindable) {
+			f.Plan = &history.Plan{Guarded: true, Stage: history.PlanProposed, Objections: codes}
+		}
+		if errors.Is(err, errNotBegun) {
+			f.Plan.Point = history.PointMissing
+		}
 		return f, err
 	}
 	f.Undone, f.LacksNotes = rewind.UndoneSteps(a.ID, w.Undone), r.Worker == nil && w.Past.MayLackNotes()
 	f.Unrepeatable, f.Uncancels = w.Unrepeatable, w.Uncancels
 	f.NeedsRepeats, f.Plan = w.needsRepeats, w.Table(a.ID, err)
 	f.NeedsNotes = f.LacksNotes && w.MayForgetUndo()
-	if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
+	if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld && (!r.HasPlace() || r.Place.Displaced) {
 		f.QueueAge = r.QueueAge()
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}

@@ -11,9 +11,16 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
+var errNotBegun = rewind.NotRewindable(rewind.Refuse(history.ObjectionFrom, "it has not begun, so it has no step to go back to"))
+
 // planRewind finds out how far an instance goes back, and what became of its decisions. The result cannot
 // write yet. If the history could be read, a refusal comes with a result.
 func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, error) {
+	if o.BelowRerunLevel && r.Status != history.Failed && !o.WithParent {
+		return nil, rewind.NotRewindable(rewind.ErrOnlyFailures)
+	} else if r.Episodes == 0 {
+		return nil, errNotBegun
+	}
 	options, err := guardOptions(s, a, r, o)
 	if err != nil {
 		return nil, err
@@ -33,10 +40,16 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err != nil {
 		return nil, err
 	}
-	refusal = cmp.Or(refusal, w.check(earlier.Left))
-	if err := w.addLateOutcomes(s); err != nil {
+	inbox, unstoppable := w.readInbox(s)
+	if unstoppable != nil && !errors.Is(unstoppable, history.ErrNotRewindable) {
+		return nil, unstoppable
+	}
+	refusal = cmp.Or(refusal, unstoppable, w.check(earlier.Left))
+	if err := w.addLateOutcomes(s, inbox); err != nil {
 		return nil, err
 	}
+	w.MarkRedone()
+	undecided := w.MarkMessages(w.untaken, w.isRefused)
 	if !o.forecast {
 		note, err := w.Note(o.Undone)
 		if err != nil {
@@ -53,7 +66,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	}
 	allowed := o.Undone.AllowsRepeats()
 	itemsErr, repeatsErr := w.checkItems(s, allowed), w.Settle(earlier)
-	if refusal = cmp.Or(refusal, w.CheckSections()); refusal == nil && itemsErr == nil {
+	if refusal = cmp.Or(refusal, w.CheckSections(), undecided); refusal == nil && itemsErr == nil {
 		itemsErr = w.findItems(s, earlier.Left, allowed)
 	}
 	if allowed {
@@ -88,8 +101,13 @@ func (w *rewinding) readEarlier(s Reader) (e rewind.Earlier, err error) {
 	return e, err
 }
 
-// addLateOutcomes gives the decisions the outcomes that came too late for the history.
-func (w *rewinding) addLateOutcomes(s Reader) (err error) {
+// addLateOutcomes gives the decisions the outcomes that came too late for the history, also those of an inbox.
+func (w *rewinding) addLateOutcomes(s Reader, inbox []history.Event) (err error) {
+	for _, e := range inbox {
+		if id, _ := history.OutcomeOf(e.Body); w.Past.Decisions[id] != nil {
+			w.Past.Decisions[id].Outcome, w.Past.Decisions[id].OutcomeRow = &e, w.r.Episodes
+		}
+	}
 	w.late, err = readKeptByID(s, w.r, rows.KeptPrefix(w.a, lateGroup))
 	for id, k := range w.late {
 		outcome, err := rows.DecodeEvent(k.Outcome)

@@ -96,6 +96,8 @@ type Effects struct {
 	Armed []Timer
 	// Replied are the replies to updates, except those in Refused; see [history.Note].Refuses.
 	Replied, Refused []*history.UpdateCompleted
+	// Withheld are the events that a rewind has dropped. The caller keeps them for people, in the same entry.
+	Withheld []history.FailedSignal
 	// Ended is set if the execution ended.
 	Ended bool
 
@@ -242,8 +244,12 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 func recordedEvents(t Turn) []history.Event {
 	events := make([]history.Event, 0, 1+len(t.Messages)+len(t.Episode.Decided))
 	events = append(events, arrivedEvent(t.Began, history.OrchestratorStarted{}))
-	if t.Episode.Left != nil || t.Episode.Guarded || t.choices != nil || t.items != nil || t.Overtaken != nil {
-		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded, Guard: t.choices, Published: t.items, Overtaken: t.Overtaken}.Extra()
+	var releases []string
+	if name := t.Episode.ReleaseName; name != "" && slices.ContainsFunc(t.Episode.Decided, func(e history.Event) bool { return e.Body.Kind() == history.KindLocalTaskRun }) {
+		releases = []string{name}
+	}
+	if releases != nil || t.Episode.Left != nil || t.Episode.Guarded || t.choices != nil || t.items != nil || t.Overtaken != nil {
+		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded, Guard: t.choices, Published: t.items, Overtaken: t.Overtaken, Releases: releases}.Extra()
 	}
 	for _, m := range t.Messages {
 		if !m.EndsPause() {

@@ -1,6 +1,7 @@
 package reprisetest_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -32,6 +33,8 @@ type site struct {
 	*reprisetest.Node
 	// host is the name of the process that runs the code.
 	host string
+	// program names the release of the next worker; empty: "test".
+	program string
 	// killCode ends that process without notice, and starts another one.
 	killCode func()
 }
@@ -68,7 +71,7 @@ func (s *site) runWorker(t *testing.T, r *reprise.Registry) (kill func()) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
-		err := worker.Run(ctx, c, r, worker.WithName(s.host), worker.WithProgram("test"), worker.WithLabels(s.GivenLabels()), worker.WithLogger(log))
+		err := worker.Run(ctx, c, r, worker.WithName(s.host), worker.WithProgram(cmp.Or(s.program, "test")), worker.WithLabels(s.GivenLabels()), worker.WithLogger(log))
 		if err != nil && plugged.Err() == nil {
 			t.Errorf("the worker has failed: %v", err)
 		}

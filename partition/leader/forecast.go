@@ -99,12 +99,11 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 	if child != nil && !partition.IsWantedChild(rec, *child) {
 		return api.ErrExists
 	}
-	if rec.IsClaiming() && child == nil {
+	if takesDecisions(rec, req.Guard) && child == nil {
 		if f.Rewind.Plan, err = partition.ReadClaims(s, addr, rec, req.Guard); err == nil {
 			_, err = moreDecisions(rec, req.Guard)
 		}
-	}
-	if rec.Status == history.Failed || child != nil && api.RewoundWithParent(rec.Status) {
+	} else if child == nil || api.RewoundWithParent(rec.Status) {
 		if refusal := refuseLargeRewind(&rd.cfg.Memory, rec); refusal != nil {
 			setObstacle(f, refusal)
 			return nil
@@ -120,6 +119,7 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 		}{s, takeForRewind(&rd.cfg.Memory, s, 0)}
 		defer counted.give()
 		o := partition.RewindOptions{Undone: req.Undone, Notes: findingsAbout(req.Found, rec).Notes, Guard: req.Guard, WithParent: child != nil}
+		o.BelowRerunLevel = rd.cfg.formatLevel() < history.RerunLevel
 		f.Rewind, err = partition.ForecastRewind(counted, addr, rec, o)
 	}
 	if errors.Is(err, api.ErrNotRewindable) {

@@ -63,8 +63,9 @@ func (ep *episodes) forgetOldOutcomes(in *loadedInstance, j *job) {
 
 // moreDecisions returns the guard of a run that claims its steps after a further rewind, or an [api.ErrNotRewindable].
 func moreDecisions(r *partition.Record, more *history.Guard) (*history.Guard, error) {
-	if more = more.With(); more.From != "" {
-		return nil, fmt.Errorf("%w: it has gone back already; to go on without a failed step, keep its failure", api.ErrNotRewindable)
+	more = more.With()
+	if slices.ContainsFunc(more.Decisions, func(d history.Decision) bool { return d.Choice == history.Redo && !r.Guard().Has(d.Choice, d.Step) }) {
+		return nil, fmt.Errorf("%w: it has gone back already, so no further step can be redone; add --ignore to let a step run with its new input; or go back again with --from", api.ErrNotRewindable)
 	}
 	all := r.Guard().With(more.Decisions...)
 	if err := all.Validate(); err != nil {

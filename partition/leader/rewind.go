@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
@@ -21,13 +23,13 @@ func findingsAbout(f *api.RewindFindings, rec *partition.Record) api.RewindFindi
 	return *f
 }
 
-// Rewind lets an instance that has failed run on. It returns when that is committed. Errors:
+// Rewind lets an instance run on from before its failure, or from another step. It returns when that is committed. Errors:
 // [api.ErrNotFound], [api.ErrNotRewindable], and those of all requests.
 func (l *Leader) Rewind(ctx context.Context, req api.RewindRequest) error {
 	if err := cmp.Or(req.Undone.Validate(), req.Guard.Validate()); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*rewindCommand)(&req)})
+	return l.steerBetweenLocals(ctx, req.Reason, request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*rewindCommand)(&req)})
 }
 
 type rewindCommand api.RewindRequest
@@ -37,13 +39,20 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 	case in.record == nil:
 		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
-	case in.record.IsClaiming():
+	case takesDecisions(in.record, r.Guard):
 		return r.decide(l, q, in)
-	case in.record.Status != history.Failed:
-		l.answer(q, api.StartAnswer{}, fmt.Errorf("%w: it has not failed; it is %s", api.ErrNotRewindable, in.record.ShownStatus()))
+	case (!in.record.Status.Ended() || in.record.Status == history.Completed) && r.Guard.With().From == "":
+		l.answer(q, api.StartAnswer{}, fmt.Errorf("%w: it has not failed; it is %s; name the step to which it goes back; use --from", api.ErrNotRewindable, in.record.ShownStatus()))
+		return nil
+	case q.sparesLocal && (in.job != nil && in.job.queries == nil || in.beforeLocal() && !in.record.IsHeld()):
+		l.answer(q, api.StartAnswer{}, errLocalRuns)
 		return nil
 	}
 	found := findingsAbout(r.Found, in.record)
+	// A step runs again each time that it is named. And a parent may have used the result by now.
+	if f := r.Found; f != nil && (f.Execution != in.record.Execution && r.Guard.With().From != "" || f.Open && in.record.Status.Ended() && in.record.Parent != nil) {
+		found.Refusal = "it has ended, continued as new or gone back since its plan was made; look at it again"
+	}
 	if found.Refusal != "" {
 		l.answer(q, api.StartAnswer{}, fmt.Errorf("%w: %s", api.ErrNotRewindable, found.Refusal))
 		return nil
@@ -59,7 +68,7 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 		l.answer(q, api.StartAnswer{}, err)
 		return nil
 	}
-	if err == nil && r.Found != nil && r.Found.Scheduled {
+	if err == nil && r.Found != nil && r.Found.Scheduled && before.Status.Ended() {
 		err = l.lanes.tellReopened(in, &before)
 	}
 	if err != nil {
@@ -69,8 +78,12 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 	return nil
 }
 
-// rewind lets an instance that has ended run on from before its failure. If that is not possible, it
-// returns [api.ErrNotRewindable], and nothing has changed.
+// takesDecisions reports whether a rewind only gives further decisions to a run that still claims its steps.
+func takesDecisions(r *partition.Record, g *history.Guard) bool {
+	return r.IsClaiming() && g.With().From == ""
+}
+
+// rewind carries out [partition.Rewind]. If that is not possible, it returns [api.ErrNotRewindable], and nothing has changed.
 //
 // The next turn writes the same rows of history that this entry deletes. The pieces of a large row go to
 // the log before their entry, so that turn needs another entry: this one would delete them.
@@ -78,7 +91,14 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 	if err := refuseLargeRewind(&ep.cfg.Memory, in.record); err != nil {
 		return err
 	}
-	o.KeepsExecution = ep.cfg.formatLevel() >= history.RerunLevel
+	o.BelowRerunLevel = ep.cfg.formatLevel() < history.RerunLevel
+	open, key := !in.record.Status.Ended(), ep.instances.key(in)
+	if open {
+		ep.parking.probeAnother(in)
+		if err := ep.instances.store(in); err != nil {
+			return err
+		}
+	}
 	s := struct {
 		partition.Store
 		*rewindMemory
@@ -88,10 +108,34 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 	if err != nil {
 		return err
 	}
+	if open {
+		ep.cfg.Executor.Forget(key)
+		ep.stopWork(in)
+	}
+	for _, u := range fx.Replied {
+		ep.tellReply(in, u, false)
+	}
+	if len(fx.Withheld) > 0 {
+		if err := ep.delivery.failedSignals.keep(in, fx.Withheld...); err != nil {
+			return err
+		}
+	}
 	ep.state.open.full = true
 	in.tail = slices.DeleteFunc(slices.Clone(in.tail), func(row tailRow) bool { return row.episode >= in.record.Episodes })
 	in.messages, in.inboxLoaded = nil, false
 	return ep.runOn(in, fx)
+}
+
+// stopWork gives up the episode and the attempts of an execution that a rewind has stopped.
+func (ep *episodes) stopWork(in *loadedInstance) {
+	ep.dropJob(in)
+	for _, id := range slices.Sorted(maps.Keys(in.attempts)) {
+		ep.activities.cancel(in, id, "the orchestration is rewound")
+	}
+	ep.activities.notes.unnoted.remove(localAttemptOf(in))
+	in.newOverrun, in.tooLarge, in.maxMessages, in.extraTurn, in.justPaused = nil, "", 0, false, false
+	in.timingOut, in.noTimerBefore, in.scanned = nil, time.Time{}, inboxScan{}
+	ep.heldEvents.release(in.ref)
 }
 
 // refuseLargeRewind returns [api.ErrNotRewindable] if the node has too little memory for a rewind, which reads the whole

@@ -13,8 +13,10 @@ func (s *story) rewind(c storyCommand) {
 	if from := c.opt("from"); from != "" {
 		req.Guard = &history.Guard{From: from}
 	}
-	if step := c.opt("ignore"); step != "" {
-		req.Guard = req.Guard.With(history.Decision{Choice: history.Ignore, Step: step})
+	for _, choice := range history.Choices() {
+		if step := c.opt(string(choice)); step != "" {
+			req.Guard = req.Guard.With(history.Decision{Choice: choice, Step: step})
+		}
 	}
 	go func() { s.heard("rewound %s: %v", req.Instance.ID, s.leader.Rewind(context.Background(), req)) }()
 }

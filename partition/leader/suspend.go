@@ -17,18 +17,23 @@ import (
 //
 // Errors: [api.ErrNotFound], and those of all requests.
 func (l *Leader) Suspend(ctx context.Context, req api.SuspendRequest) error {
+	return l.steerBetweenLocals(ctx, req.Reason, request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*suspendCommand)(&req)})
+}
+
+// steerBetweenLocals is [Leader.steer] for a request that may get [errLocalRuns] for some time.
+func (l *Leader) steerBetweenLocals(ctx context.Context, reason string, q request) error {
 	patience, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	for {
-		q := &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*suspendCommand)(&req), sparesLocal: patience.Err() == nil}
-		if err := l.steer(ctx, req.Reason, q); !errors.Is(err, errLocalRuns) {
+		q.sparesLocal = patience.Err() == nil
+		if err := l.steer(ctx, reason, new(q)); !errors.Is(err, errLocalRuns) {
 			return err
 		}
-		time.Sleep(settlePause) // until the attempt is recorded; the loop keeps no waiting suspensions
+		time.Sleep(settlePause) // until the attempt is recorded; the loop keeps no waiting requests
 	}
 }
 
-// errLocalRuns says that a suspension would now lose the outcome of a local attempt, which a saga would then undo.
+// errLocalRuns says that a request would now lose the outcome of a local attempt, which a saga would then undo.
 var errLocalRuns = errors.New("a local activity runs")
 
 // Resume resumes an instance. Errors: [api.ErrSuspendedAbove], and as for [Leader.Suspend].

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// Rewind lets an instance that has failed run on from before its failure. It returns when that is
+// Rewind lets an instance run on from before its failure, or from another step. It returns when that is
 // committed. An instance that still claims its steps gets the decisions. Errors: those of
 // [leader.Leader.Rewind].
 func (rp *Repairs) Rewind(ctx context.Context, req api.RewindRequest) error {
@@ -135,7 +135,7 @@ func (rp *Repairs) undoneByAncestors(ctx context.Context, child api.Instance) (_
 
 // ancestorThatContinued implements [preview.Source].WentOnAbove. A parent that has completed may have passed the failure on, too.
 func (rp *Repairs) ancestorThatContinued(ctx context.Context, child api.Instance) (_ history.InstanceID, clause string, _ error) {
-	for range history.MaxDepth {
+	for depth := range history.MaxDepth {
 		if child.Parent == nil || child.Parent.Instance.IsEntity() {
 			break
 		}
@@ -145,6 +145,8 @@ func (rp *Repairs) ancestorThatContinued(ctx context.Context, child api.Instance
 			err = rp.readEpisodes(ctx, ref, saga.Add)
 		}
 		switch {
+		case depth == 0 && child.Status == history.Completed:
+			return ref.ID, "which has used its result", nil
 		case errors.Is(err, api.ErrNotFound):
 			return ref.ID, "whose history is gone", nil
 		case err != nil:

@@ -1,6 +1,7 @@
 package rewind
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -8,46 +9,115 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// chosenWay returns the way to what [history.Guard].From names.
-func (p *Past) chosenWay(from string) (Way, error) {
-	number, err := strconv.ParseInt(strings.TrimPrefix(from, "#"), 10, 32)
-	var found []Way
-	for _, s := range p.steps() {
-		numbered := err == nil && slices.ContainsFunc(s, func(d *Decision) bool { return d.ID == int32(number) || s.number() == int32(number) })
-		if !numbered && s.name() != from {
-			continue
-		}
-		if w, ok := p.wayTo(s); ok && numbered {
-			return w, nil
-		} else if ok {
-			found = append(found, w)
-		}
+// chosenWay returns the way to what [history.Guard].From names. After an error, only its point counts.
+func (p *Past) chosenWay(o Options) (Way, error) {
+	s, err := p.pointOf(o.Guard)
+	if err != nil && len(p.stepsAt(o.Guard)) == 0 {
+		return Way{point: history.PointMissing}, err
+	} else if err != nil {
+		return Way{}, err
 	}
-	switch len(found) {
-	case 0:
-		return Way{}, Refuse(history.ObjectionFrom, "it has no failed step and no expired wait %q to go back to; the plan lists them", from)
-	case 1:
-		return found[0], nil
+	w, ok := p.wayTo(s)
+	switch {
+	case len(o.Held) > 0:
+		return Way{}, Refuse(history.ObjectionFrom, "it holds work back after a rewind, so it can only go on from there")
+	case !ok:
+		return Way{}, Refuse(history.ObjectionFrom, "step %d is its deadline, or from before its fork; restart it instead", s.number())
+	case w.anew && o.FailuresOnly:
+		return Way{}, ErrOnlyFailures
+	case w.anew && s.completed():
+		p.messagesAfter(s, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
 	}
-	return Way{}, Refuse(history.ObjectionFrom, "%d of its failed steps and expired waits are called %q; give the number of one", len(found), from)
+	return w, nil
 }
 
-// wayTo returns the way to the end of a step, if the code can get another outcome there. A step that a time limit has
-// canceled stands for that limit.
-func (p *Past) wayTo(s step) (w Way, ok bool) {
-	d := s.last()
-	if canceled := max(d.CanceledRow, d.askedRow); d.IsWork() && !d.Failed() && !d.HasResult() && canceled >= 0 {
-		if d = p.expired[canceled]; d == nil {
-			return w, false
+// ErrOnlyFailures is the objection with [Options].FailuresOnly.
+var ErrOnlyFailures = Refuse(history.ObjectionFrom, "only a failed run can go back, and only to a failure, until the cluster has format level %d", history.RerunLevel)
+
+// pointOf returns the step that [history.Guard].From names.
+func (p *Past) pointOf(g *history.Guard) (step, error) {
+	switch found := p.stepsAt(g); {
+	case len(found) == 0 && g.Pick == history.PickRelease:
+		return nil, Refuse(history.ObjectionFrom, "release %q has run none of its steps", g.From)
+	case len(found) == 0:
+		return nil, Refuse(history.ObjectionFrom, "it has no step %q to go back to; the plan lists its steps", g.From)
+	case g.Pick == history.PickLast:
+		return found[len(found)-1], nil
+	case g.Pick != "" || len(found) == 1:
+		return found[0], nil
+	default:
+		return nil, Refuse(history.ObjectionFrom, "%d of its steps are called %q; give the number of one; or use --from-first or --from-last", len(found), g.From)
+	}
+}
+
+// stepsAt returns all steps that [history.Guard].From may mean. A plain name means those that have failed, if there are any.
+func (p *Past) stepsAt(g *history.Guard) []step {
+	all := p.steps()
+	if g.Pick == history.PickRelease {
+		return slices.DeleteFunc(all, func(s step) bool {
+			return !slices.ContainsFunc(s, func(d *Decision) bool { return p.hasRun(g.From, d) })
+		})
+	}
+	if number, err := strconv.ParseInt(strings.TrimPrefix(g.From, "#"), 10, 32); err == nil && g.Pick == "" {
+		if i := slices.IndexFunc(all, func(s step) bool { return slices.Contains(s, p.Decisions[int32(number)]) }); i >= 0 {
+			return all[i : i+1]
 		}
 	}
+	all = slices.DeleteFunc(all, func(s step) bool { return s.name() != g.From })
+	earlier, retried := p.earlierTries(p.InDecidedOrder()), make(map[*Decision]bool)
+	for _, s := range all { // the failed tries of a child or a call would only get the result of the last one
+		for try := earlier[s[0]]; try != nil && s[0].HasResult() && s.kind() != history.StepActivity; try = earlier[try] {
+			retried[try] = true
+		}
+	}
+	failures, _ := p.failures()
+	wrapped := p.wrapped(failures)
+	all = slices.DeleteFunc(all, func(s step) bool { return retried[s[0]] && !wrapped[s[0]] })
+	failed := slices.DeleteFunc(slices.Clone(all), func(s step) bool {
+		w, ok := p.wayTo(s)
+		return !ok || w.anew
+	})
+	if g.Pick == "" && len(failed) > 0 {
+		return failed
+	}
+	return all
+}
+
+// hasRun reports whether a release has run an activity, a local activity, or a part of a child that has ended.
+func (p *Past) hasRun(release string, d *Decision) bool {
+	named := p.Rows[d.Row][0]
 	switch {
-	case d.hasExpired() && !d.Body.(*history.TimerCreated).FireAt.Equal(p.deadline):
+	case d.Body.Kind() == history.KindLocalTaskRun && p.OnlyRelease == release:
+		return true
+	case d.Body.Kind() == history.KindLocalTaskRun:
+	case d.Outcome == nil:
+		return false
+	case slices.ContainsFunc(history.AttemptsIn(d.Outcome.Body), func(a history.Attempt) bool { return a.Release == release }):
+		return true
+	default:
+		named = *d.Outcome
+	}
+	note, err := named.Note()
+	return err == nil && slices.Contains(note.Releases, release)
+}
+
+// wayTo returns the way to a step. If that has failed or expired, the code gets another outcome; a step that a time limit
+// has canceled stands for that limit. For any other step, the code goes back to before it has asked.
+func (p *Past) wayTo(s step) (w Way, ok bool) {
+	d := s.last()
+	if limit := p.expired[max(d.CanceledRow, d.askedRow)]; limit != nil && d.IsWork() && !d.Failed() && !d.HasResult() {
+		d = limit
+	}
+	switch {
+	case d.hasExpired() && d.Body.(*history.TimerCreated).FireAt.Equal(p.deadline):
+		return w, false
+	case d.hasExpired():
 		w.Cut, w.WaitsAgain = d.OutcomeRow, d
 	case d.Failed(), d.Local != nil && !d.HasResult():
 		w.Cut = p.failedIn(d)
 	default:
-		return w, false
+		_, keyed := p.requestKeyOf(s)
+		d, w.anew, w.Cut = s[0], true, cmp.Or(keyed, s.first()).Row
 	}
 	w.point, w.from = history.PointChosen, d
 	return w, w.Cut >= p.forkedIn

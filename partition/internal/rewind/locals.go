@@ -68,7 +68,7 @@ func (w *Plan) settleLocals() {
 			if w.point == history.PointChosen {
 				before = d.ID < w.from.ID
 			}
-			d.Settled = d.Row < w.failedIn && !d.backsOffAtCut() || inFailure && before
+			d.Settled = !w.followsPoint(d) && !d.backsOffAtCut() || inFailure && before
 		}
 		wentOn = wentOn || inFailure && d.Undo == nil && d.HasResult()
 	}

@@ -2,10 +2,10 @@ package rewind
 
 import "github.com/reprise-run/reprise/history"
 
-// hasAllNotes reports whether the end says that no note is missing.
+// hasAllNotes reports whether the end, or the record of the rules, says that no note is missing.
 func (p *Past) hasAllNotes() bool {
 	last := p.Rows[len(p.Rows)-1]
-	return last[len(last)-1].HasNote()
+	return p.awaitsCanceled || last[len(last)-1].HasNote()
 }
 
 // MayForgetUndo reports whether the code forgets anything that may be an undo: what it did after the failure, or

@@ -59,13 +59,20 @@ func (w *Plan) whyCanceled() string {
 	if !w.KeepsCancellation || !w.Uncancels {
 		return ""
 	}
+	if w.Past.End.Status != history.Failed {
+		return "it was canceled or terminated after that step, and would forget that and do the rest of its work; add --allow-repeats to take that back"
+	}
 	return "it was canceled before it failed, and would forget that and do the rest of its work; " +
 		"if the cleanup of a sub-orchestration has failed, rewind that one; otherwise finish its cleanup by hand, or add --allow-repeats to take the cancellation back"
 }
 
 // whyInterrupted objects to a rewind if the server has ended the last one before its first turn. That end has dropped
 // the updates and failures that were returned to the inbox, and the steps that waited for a place.
+// Nor is anything kept of a local activity that has begun, and has no outcome.
 func (w *Plan) whyInterrupted() string {
+	if pause, name := w.Past.openLocal(); pause != nil && pause.Row >= w.Cut {
+		return fmt.Sprintf("its local activity %q may have begun, and would act again with another input; try again when it has ended; or add --allow-repeats", name)
+	}
 	if !w.LostMessages && !w.Past.WasInterrupted() {
 		return ""
 	}

@@ -14,9 +14,13 @@ type Past struct {
 	Rows      [][]history.Event // by episode
 	Decisions map[int32]*Decision
 	End       *history.ExecutionCompleted
-	Execution history.ExecutionID // the last one
-	forkedIn  int64               // the episode with which a fork began; 0: it is no fork
-	gaveUp    int64               // see [history.Note]
+	// Stopped is set for a run that has not ended: since then, its timers stand still. End then has only its status.
+	Stopped time.Time
+	// OnlyRelease names the release that has done all its work, if there is one.
+	OnlyRelease string
+	Execution   history.ExecutionID // the last one
+	forkedIn    int64               // the episode with which a fork began; 0: it is no fork
+	gaveUp      int64               // see [history.Note]
 	// LacksRewind is set if the last rewind has no event. Before release 0.5, an end by the server dropped that.
 	LacksRewind bool
 	HasUntaken  bool // events were in the inbox at the end, or came later

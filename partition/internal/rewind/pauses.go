@@ -1,6 +1,7 @@
 package rewind
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -33,7 +34,7 @@ func (p *Past) addPause(row int64, rewound time.Time) {
 func (p *Past) StoodStill(timer *Decision) (still time.Duration) {
 	last := int64(len(p.Rows) - 1)
 	if row := timer.CanceledRow; row >= 0 {
-		last, still = row, p.Rows[last][0].Time.Sub(p.Rows[row][0].Time)
+		last, still = row, cmp.Or(p.Stopped, p.Rows[last][0].Time).Sub(p.Rows[row][0].Time)
 	}
 	for _, pause := range p.pauses {
 		if timer.Row < pause.row && pause.row <= last {

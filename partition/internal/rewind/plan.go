@@ -15,6 +15,8 @@ type Options struct {
 	KeepsCancellation bool
 	// OnWorker is set if an SDK of the Durable Task protocol has run the code.
 	OnWorker bool
+	// FailuresOnly is set if the point must be a failure or an expired wait.
+	FailuresOnly bool
 	// Held are the decisions that an earlier rewind still held back when the server ended the run.
 	Held map[int32]bool
 	// LostMessages is set if that end has dropped messages which the code was to get again.

@@ -24,22 +24,34 @@ type Way struct {
 
 	point history.PlanPoint
 	from  *Decision // nil: no step is the point
+	anew  bool      // the code asks for that step again, because it has not failed
+	// redone are the steps that run again although they have succeeded; see redo.go.
+	redone []step
+	// Messages are those that came after the first of them; see messages.go.
+	Messages []Message
+	dropped  map[history.Body]bool
 	// unconfirmed are the undone steps whose redo needs a decision; see unreadkeys.go.
 	unconfirmed []*Decision
 }
 
 // WayBack returns the way of a rewind, also if it is refused.
 func (p *Past) WayBack(o Options) (Way, error) {
-	w, choice := p.wayToFailure(o), o.Choice
-	var fromErr error
+	w, choice := Way{Cut: int64(len(p.Rows)), point: history.PointMissing}, o.Choice
+	fromErr := Refuse(history.ObjectionFrom, "it has not failed; name the step to which it goes back; use --from")
+	if status := p.End.Status; status.Ended() && status != history.Completed {
+		w, fromErr = p.wayToFailure(o), nil
+	}
 	if o.Guard.From != "" {
-		if chosen, err := p.chosenWay(o.Guard.From); len(o.Held) > 0 {
-			fromErr = Refuse(history.ObjectionFrom, "it was ended while it held work back, so it can only go on from there")
-		} else if fromErr = err; err == nil {
+		var chosen Way
+		if chosen, fromErr = p.chosenWay(o); fromErr == nil {
 			w = chosen
+		} else if chosen.point == history.PointMissing || w.point == history.PointMissing {
+			w.point, w.from = cmp.Or(chosen.point, history.PointChosen), nil
 		}
 	}
-	w.failedIn = w.Cut
+	if w.failedIn = w.Cut; w.anew { // the failures that have arrived with its episode came before the step
+		w.failedIn = w.from.Row + 1
+	}
 	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
 	for _, u := range newest {
 		if !w.forgets(p, u) || !u.MayHaveActed() {
@@ -49,7 +61,7 @@ func (p *Past) WayBack(o Options) (Way, error) {
 			w.Cut = min(w.Cut, p.RowOf(u.Tries[0]))
 		}
 	}
-	if p.canceledIn() >= w.Cut {
+	if p.canceledIn() >= w.Cut || o.Guard.From != "" && fromErr == nil && slices.ContainsFunc(p.Rows[w.Cut:], asksToEnd) {
 		if w.Uncancels = true; w.point == history.PointFailedStep {
 			w.point = history.PointEnded
 		}
@@ -67,7 +79,9 @@ func (p *Past) WayBack(o Options) (Way, error) {
 
 // forgets reports whether the code forgets an undo, and so takes its step for one in force. An undo from before the failure
 // is a part of the run's work, and the code must claim it like any other step.
-func (w *Way) forgets(p *Past, u *Undo) bool { return p.RowOf(u.Since) >= w.failedIn }
+func (w *Way) forgets(p *Past, u *Undo) bool {
+	return p.RowOf(u.Since) >= w.failedIn || w.anew && u.Since > w.from.ID
+}
 
 // wayToFailure returns the way to the first failure that still matters. If none does, the code itself has failed, and it
 // takes the last episode again.
@@ -158,10 +172,18 @@ func (p *Past) canceledIn() int64 {
 	if p.End.Status != history.Failed && p.End.Status != history.Canceled {
 		return -1
 	}
-	return int64(slices.IndexFunc(p.Rows, func(events []history.Event) bool { return slices.ContainsFunc(events, isWantedCancellation) }))
+	return int64(slices.IndexFunc(p.Rows, func(events []history.Event) bool { return slices.ContainsFunc(events, IsWantedCancellation) }))
 }
 
-func isWantedCancellation(e history.Event) bool {
+// asksToEnd reports whether somebody has canceled or terminated the run in an episode.
+func asksToEnd(episode []history.Event) bool {
+	return slices.ContainsFunc(episode, func(e history.Event) bool {
+		return IsWantedCancellation(e) || e.Body.Kind() == history.KindExecutionTerminated
+	})
+}
+
+// IsWantedCancellation reports whether an event is a cancellation, but not that of the server at a limit.
+func IsWantedCancellation(e history.Event) bool {
 	if e.Body.Kind() != history.KindExecutionCancelRequested {
 		return false
 	}

@@ -26,8 +26,12 @@ func (w *Plan) NoteLostKeys(n *history.Note) error {
 			listed[key], n.LostKeys = true, append(n.LostKeys, key[:]...)
 		}
 	}
+	open, _ := w.Past.openLocal()
 	for _, events := range w.Past.Rows[w.Cut:] {
 		for _, e := range events {
+			if open != nil && e.ID == open.ID { // no row is kept for it, so the code must derive that key again
+				continue
+			}
 			key, err := e.StepKey()
 			if err != nil {
 				return err
@@ -47,6 +51,10 @@ func (w *Plan) NoteLostKeys(n *history.Note) error {
 	}
 	if n.MoreLostKeys = n.MoreLostKeys || len(listed) > history.MaxLostKeys; n.MoreLostKeys {
 		n.LostKeys = nil
+	}
+	for _, s := range w.redone { // all other requests must get their keys again, or their inputs would differ
+		key, _ := w.Past.requestKeyOf(s)
+		add(key)
 	}
 	return nil
 }

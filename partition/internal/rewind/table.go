@@ -10,6 +10,7 @@ import (
 // Table returns the plan for people and tools. refusal may be nil. The plan must have been settled.
 func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	t := &history.Plan{Guarded: true, Stage: history.PlanProposed, Point: w.point, Objections: ObjectionsOf(refusal)}
+	t.Stops = !w.Past.End.Status.Ended()
 	_, askedToEnd := w.Past.failures() // a fork goes back no further than to where it began
 	t.Uncancels = w.Uncancels || w.point == history.PointEnded && askedToEnd >= w.Cut
 	forgotten, backOffs := make(map[int32]bool), make(map[int64]bool)
@@ -69,6 +70,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 		}
 	}
 	t.Unused = UnusedDecisions(w.Guard, append(marks, w.earlier...))
+	w.addMessages(t)
 	Finish(t, of)
 	return t
 }
@@ -188,7 +190,7 @@ func (m *Mark) whyRun() history.StepReason {
 		return history.ReasonNew
 	case s.Kind == history.StepCall || s.Kind == history.StepMessage:
 		return history.ReasonSentAgain
-	case s.Before == history.WasUndone:
+	case s.Before == history.WasUndone, m.IsRedone():
 		return history.ReasonNewKey
 	case s.Kind == history.StepChild:
 		return history.ReasonRewound
@@ -202,7 +204,9 @@ func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision
 		alone := &history.Guard{Decisions: []history.Decision{d}}
 		applies := func(m *Mark) bool {
 			named := m.Has(d.Choice, alone)
-			if m.isReply() {
+			if d.Choice == history.Redo || d.Choice == history.RunAgain && m.IsRedone() {
+				return named && m.Again && !m.hasFailure()
+			} else if m.isReply() || d.Choice.IsForMessages() {
 				return named && d.Choice == history.Ignore
 			}
 			if d.Choice == history.Ignore || d.Choice == history.KeepResult {

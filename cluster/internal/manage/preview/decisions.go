@@ -12,7 +12,10 @@ import (
 // claims reports whether an instance still claims its steps after a rewind, so that another rewind gives it
 // decisions. Its status alone tells that only while it holds work back.
 func claims(f api.Forecast) bool {
-	return !f.Instance.Status.Ended() && (f.Rewind.Plan != nil && f.Rewind.Plan.Stage != history.PlanProposed || awaitedOf(f.Instance, history.WaitsForDecision) > 0)
+	if p := f.Rewind.Plan; p != nil {
+		return p.Stage != history.PlanProposed
+	}
+	return !f.Instance.Status.Ended() && awaitedOf(f.Instance, history.WaitsForDecision) > 0
 }
 
 // ofDecisions returns the preview of a rewind for an instance that [claims].

@@ -31,7 +31,7 @@ type Source struct {
 	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
 	// clause follows the name of that parent in the refusal. Without steps, it says that a parent's history is gone.
 	UndoneAbove func(context.Context, api.Instance) (steps []history.UndoneStep, clause string, err error)
-	// WentOnAbove returns the nearest orchestration above a failed child that may have replaced it, or still may; or "".
+	// WentOnAbove returns the nearest orchestration above an ended child that has its result, or may replace it; or "".
 	WentOnAbove func(context.Context, api.Instance) (above history.InstanceID, clause string, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, api.Instance, history.QueueAge) (string, error)
@@ -163,6 +163,11 @@ func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f ap
 		return err
 	}
 	t.plan = newTreePlan(f.Rewind.Plan)
+	t.out.Found.Open = !f.Instance.Status.Ended()
+	if t.plan.Point == history.PointMissing { // nothing else matters then
+		t.refuse(f.Obstacle, objectionsOf(f.Rewind)...)
+		return nil
+	}
 	displaced, err := t.displacement(ctx, f)
 	if err != nil {
 		return err
@@ -170,7 +175,7 @@ func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f ap
 	if displaced != "" {
 		t.out.Undone = nil // no choice helps
 		t.refuse(displaced, history.ObjectionDisplaced)
-	} else if f.Instance.Parent != nil && f.Instance.Status == history.Failed && t.choice.Choice() != history.KeepUndone {
+	} else if f.Instance.Parent != nil && f.Instance.Status.Ended() && t.choice.Choice() != history.KeepUndone {
 		above, clause, err := t.from.UndoneAbove(ctx, f.Instance)
 		if err != nil {
 			return err
@@ -215,7 +220,10 @@ func (t *rewoundTree) checkKeptResults() {
 }
 
 func (t *rewoundTree) askSchedule(ctx context.Context, in api.Instance) error {
-	r, err := t.from.Schedules.Check(ctx, in, in.Ref.ID, !t.choice.AllowsRepeats())
+	if !in.Status.Ended() { // for its schedule, it just runs on
+		return nil
+	}
+	r, err := t.from.Schedules.CheckRewind(ctx, in, !t.choice.AllowsRepeats())
 	t.out.Reopening, t.out.Found.Scheduled = r, r.Scheduled != nil
 	if r.Refusal != "" && r.Objection != history.ObjectionOverlap {
 		t.refuse(r.Refusal, r.Objection)
@@ -223,10 +231,10 @@ func (t *rewoundTree) askSchedule(ctx context.Context, in api.Instance) error {
 	return err
 }
 
-// guardAlone refuses the rewind of a child that may have been replaced. Its own guard cannot see that.
+// guardAlone refuses the rewind of a child whose result was used, or that may have been replaced. Its own guard cannot see that.
 // The plan then has the child as a step of the orchestration above; see rewindways.Above.
 func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) error {
-	if in.Parent == nil || in.Status != history.Failed {
+	if in.Parent == nil || !in.Status.Ended() {
 		return nil
 	}
 	above, clause, err := t.from.WentOnAbove(ctx, in)
@@ -237,12 +245,16 @@ func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) error {
 		t.plan.Unused = slices.DeleteFunc(t.plan.Unused, func(d history.Decision) bool { return d.Choice == history.RunAgain && d.Step == in.Name })
 		return nil
 	}
+	before, condition := history.WasFailed, "nothing replaces this one"
+	if in.Status == history.Completed {
+		before, condition = history.WasCompleted, "that one may keep the old result"
+	}
 	t.plan.Steps = append(t.plan.Steps, history.PlannedStep{
 		Instance: above, Number: history.NoID, Kind: history.StepChild, Name: in.Name, Target: in.Ref.ID,
-		Before: history.WasFailed, Fate: history.FateDecide, Reason: history.ReasonOvertaken,
+		Before: before, Fate: history.FateDecide, Reason: history.ReasonOvertaken,
 	})
-	t.refuse(fmt.Sprintf("it is a part of %q, %s; look at that orchestration first; only if nothing replaces this one, add --run-again %s",
-		above, clause, shell.Join([]string{in.Name})), history.ObjectionParent)
+	t.refuse(fmt.Sprintf("it is a part of %q, %s; look at that orchestration first; only if %s, add --run-again %s",
+		above, clause, condition, shell.Join([]string{in.Name})), history.ObjectionParent)
 	return nil
 }
 
@@ -336,7 +348,7 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req api.ForecastReques
 	switch codes := objectionsOf(whole.Rewind); {
 	case err != nil:
 		return err
-	case whole.Obstacle != "" && (len(whole.Rewind.Undone) > 0 || displaced == "" && slices.Contains(codes, history.ObjectionRepeats)):
+	case whole.Obstacle != "" && (len(whole.Rewind.Undone) > 0 || displaced == "" && (slices.Contains(codes, history.ObjectionRepeats) || slices.Contains(codes, history.ObjectionDecision))):
 		t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, strings.TrimPrefix(whole.Obstacle, notRewindable)), codes...)
 		f = whole
 	case t.choice.Choice() == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone):

@@ -14,6 +14,8 @@ import (
 func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 	sum, undone := t.sum, t.out.Undone
 	redoes := len(undone) > 0 && t.choice.Choice() == history.RedoUndone
+	s.addIf(t.plan.Stops, "It has not ended, so it is stopped first. Its running steps count as unknown, and its sub-orchestrations run on.")
+	s.addIf(root.Status == history.Suspended, "It stays suspended, so nothing runs until it is resumed.")
 	if redoes {
 		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again with new idempotency keys.", stepnames.Undone(undone))
 		s.add("Keys of your own, such as an order number, stay the same, so a service may ignore the step as a duplicate.")
@@ -58,7 +60,9 @@ func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 	s.count(t.refused-1, "1 other sub-orchestration fails again, too.", "%d other sub-orchestrations fail again, too.")
 	s.count(sum.MoreChildren,
 		"The preview has left out 1 sub-orchestration, so more may run again.", "The preview has left out %d sub-orchestrations, so more may run again.")
-	s.ifChild(root, "Its parent %q does not get the new result, unless the parent is rewound.")
+	if !t.plan.Stops {
+		s.ifChild(root, "Its parent %q does not get the new result, unless the parent is rewound.")
+	}
 	return s
 }
 

@@ -37,6 +37,15 @@ func (e *OverlapError) Unwrap() error { return e.error }
 // Check looks at the schedule of an instance that is to run again under the ID as. It changes nothing.
 // avoidRepeats is for a run that keeps what it has read, such as the last result, unless the operator allows repeats.
 func (rs Runs) Check(ctx context.Context, in api.Instance, as history.InstanceID, avoidRepeats bool) (Reopening, error) {
+	return rs.check(ctx, in, as, avoidRepeats, as == in.Ref.ID)
+}
+
+// CheckRewind is [Runs.Check] for a rewind, which corrects a result instead of deleting it.
+func (rs Runs) CheckRewind(ctx context.Context, in api.Instance, avoidRepeats bool) (Reopening, error) {
+	return rs.check(ctx, in, in.Ref.ID, avoidRepeats, false)
+}
+
+func (rs Runs) check(ctx context.Context, in api.Instance, as history.InstanceID, avoidRepeats, deletes bool) (Reopening, error) {
 	name, ok := scheduleOf(in)
 	if !ok {
 		return Reopening{}, nil
@@ -52,8 +61,13 @@ func (rs Runs) Check(ctx context.Context, in api.Instance, as history.InstanceID
 	if avoidRepeats && s.Spec.Overlap != schedule.Allow {
 		r.after = new(s.LastCompleted().Instance)
 	}
+	isLast := as == in.Ref.ID && in.Status == history.Completed && needsResult(s, at)
 	switch other, overlaps := s.Overlapped(as); {
-	case as == in.Ref.ID && in.Status == history.Completed && needsResult(s, at):
+	case isLast && !deletes && avoidRepeats:
+		r.Objection = history.ObjectionRepeats
+		r.Refusal = fmt.Sprintf("it holds the last result of its schedule %q, and until it has completed again, the next run would get an older one; "+
+			"pause the schedule if its runs use that result, and add --allow-repeats", name)
+	case isLast && deletes:
 		r.Objection = history.ObjectionImpossible
 		r.Refusal = fmt.Sprintf("it holds the last result of its schedule %q, which the next run may need; restart it under a new ID", name)
 	case r.after != nil && s.Overtaken(schedule.Run{Time: at, Instance: in.Ref.ID, Began: in.Created}):

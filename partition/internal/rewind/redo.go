@@ -1,0 +1,114 @@
+package rewind
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
+)
+
+// A step that has succeeded is redone if it is the point, or comes after it and has the choice [history.Redo]. Nothing is
+// kept of it, so it gets a new key. It waits for no later step, because those depend on its result.
+
+// MarkRedone finds these steps. The decisions must have their late outcomes.
+func (w *Plan) MarkRedone() {
+	undos, undone := w.Past.undosByStep(), make(map[string]bool)
+	for _, s := range w.steps {
+		undone[s.name()] = undone[s.name()] || undos[s.last().ID] != nil
+	}
+	until := int64(0) // the episode in which the last one has ended
+	for _, s := range w.steps {
+		// For a step that a saga has undone, the choice only confirms the redo. Its name must not reach others then.
+		chosen := w.Guard.Has(history.Redo, strconv.Itoa(int(s.number()))) || w.Guard.Has(history.Redo, s.name()) && !undone[s.name()]
+		chosen = chosen && w.followsPoint(s.first()) && !s[0].Void && undos[s.last().ID] == nil
+		if s.completed() && (chosen || w.anew && s[0] == w.from) {
+			for _, d := range s {
+				d.Void = true
+			}
+			w.redone, until = append(w.redone, s), max(until, s.last().EndedIn())
+		}
+	}
+	for _, d := range w.Past.Decisions { // a time limit that fired at once would beat the step
+		if d.Body.Kind() == history.KindTimerCreated && d.Row >= w.Cut && d.Row < until && w.racesRedone(d) {
+			d.Skipped = true
+		}
+	}
+}
+
+func (w *Plan) racesRedone(timer *Decision) bool {
+	return slices.ContainsFunc(w.redone, func(s step) bool { return timer.Row < s.last().EndedIn() && timer.OutcomeRow > s.first().Row })
+}
+
+// followsPoint reports whether the code has made a decision after the point.
+func (w *Way) followsPoint(d *Decision) bool {
+	return d.Row >= w.failedIn || w.anew && d.ID > w.from.ID
+}
+
+// IsRedone reports whether the step has succeeded, and runs again although nothing has undone it. m may be nil.
+func (m *Mark) IsRedone() bool { return m != nil && m.Again && m.Step.Before == history.WasCompleted }
+
+// Redo says how to recognize a redone step when the code asks for it. Its input may differ by then, and it must not be
+// mixed up with a step of its name that keeps its result.
+type Redo struct {
+	*Mark
+	// Decided is set if the code would otherwise get the result of such a step for the old input.
+	Decided *Decision
+	// InPlace is set if such a step may come first. With another input, the redone one then needs its old number.
+	InPlace bool
+}
+
+// Redos returns those of the rewind, in their order. The plan must have been settled.
+func (w *Plan) Redos() (all []Redo) {
+	first, requests := make(map[string]*Decision), make(map[request]bool) // of the steps in force
+	for _, s := range slices.Backward(w.steps) {
+		if w.MarkOf(s[0]).InForce {
+			first[s.name()], requests[s[0].request()] = s.first(), true
+		}
+	}
+	earlier := make(map[string]bool)
+	for _, m := range w.earlier {
+		earlier[m.Step.Name] = earlier[m.Step.Name] || m.InForce
+	}
+	for _, s := range w.redone {
+		r, rival := Redo{Mark: w.MarkOf(s[0])}, first[s.name()]
+		if !r.IsRedone() {
+			continue
+		}
+		r.InPlace = rival != nil && (rival.ID < s.number() || rival.Row < s.last().EndedIn())
+		// A child that is found by its input gets its old ID, and so replaces the old run.
+		if (rival != nil || earlier[s.name()]) && (s.kind() != history.StepChild || requests[s[0].request()]) {
+			r.Decided = s[0]
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// requestKeyOf returns the key that a step has in its input, and the decision that has recorded it; or nil.
+func (p *Past) requestKeyOf(s step) (history.StepKey, *Decision) {
+	for id := s.first().ID - 1; p.Decisions[id] != nil; id-- {
+		b, ok := p.Decisions[id].Body.(*history.PatchApplied)
+		if !ok {
+			break
+		}
+		if key, ok := strings.CutPrefix(b.Patch, patches.RequestKey); ok {
+			return history.ParseStepKey(key), p.Decisions[id]
+		}
+	}
+	return history.StepKey{}, nil
+}
+
+// openLocal returns the pause before an attempt of a local activity, if the history ends without that attempt.
+func (p *Past) openLocal() (pause *Decision, name string) {
+	for _, d := range slices.Backward(p.InDecidedOrder()) {
+		if name, _ := history.BeginsLocal(d.Body); name != "" {
+			return d, name
+		}
+		if k := d.Body.Kind(); k != history.KindPatchApplied && k != history.KindExecutionCompleted {
+			break
+		}
+	}
+	return nil, ""
+}

@@ -1,0 +1,161 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/durablehttp"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/reprisetest"
+	"github.com/reprise-run/reprise/schedule"
+)
+
+func TestRerunFromARelease(t *testing.T) {
+	for name, opts := range map[string][]reprise.ActivityOption{"activity": nil, "local": {reprise.Local()}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var r *reprise.Registry
+				d := newBureau(t, func(t *testing.T, bound *reprise.Registry, opts ...reprisetest.Option) *site {
+					r = bound
+					return startInWorker(t, r, opts...)
+				}, func(o *reprise.Orchestration) (all string, _ error) {
+					for _, in := range []string{"a", "b", "c"} {
+						answer, err := bureauAsk.Call(o, in, opts...)
+						if all += answer; err == nil && in == "a" {
+							err = o.Sleep(time.Hour)
+						}
+						if err != nil {
+							return "", err
+						}
+					}
+					return all, nil
+				})
+				d.is(d.start(), "Running", "ask(a)")
+				d.program = "v2"
+				d.killCode()
+				time.Sleep(time.Hour) // simulated
+				d.is(nil, "123", "ask(b) ask(c)")
+				d.plans("release:v3", "missing[from] ask:result-kept timer:stays-expired ask:result-kept ask:result-kept")
+				d.is(d.rewind("release:v2"), "143", "ask(b)")
+				d.is(d.rewind("release:test"), "543", "ask(a)")
+			})
+		})
+	}
+}
+
+// The key of a request is a part of its input.
+func TestRerunOfARequestGetsANewKey(t *testing.T) {
+	var mu sync.Mutex
+	answers := map[string]int{}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		key := r.Header.Get("Idempotency-Key")
+		if answers[key] == 0 {
+			answers[key] = len(answers) + 1
+		}
+		w.Header().Set("Connection", "close")
+		fmt.Fprint(w, answers[key])
+	}))
+	defer server.Close()
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+			succeeds(t, durablehttp.Bind(r, durablehttp.Config{AllowedHosts: []string{"127.0.0.1"}, AllowPrivate: []string{"127.0.0.1"}}))
+			return startInNode(t, r, opts...)
+		}, func(o *reprise.Orchestration) (all string, _ error) {
+			for _, path := range []string{"/ask", "/send"} {
+				resp, err := durablehttp.Call(o, durablehttp.Request{Method: http.MethodPost, URL: server.URL + path})
+				if err != nil {
+					return "", err
+				}
+				all += string(resp.Body)
+			}
+			return all, nil
+		})
+		d.is(d.start(), "12", "")
+		p, err := d.Client().Preview(t.Context(), "order", client.Change{Action: history.Rewind})
+		succeeds(t, err)
+		name := p.Plan.Steps[0].Name
+		d.is(d.rewind("first:"+name), "32", "")
+		d.is(d.rewind("first:"+name), "42", "")
+	})
+}
+
+func TestRerunOfTheLastResultOfASchedule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) { return bureauAsk.Call(o, "q") })
+		c, ctx := d.Client(), t.Context()
+		target, err := client.ScheduledStart(c, bureauRun, reprise.None{})
+		succeeds(t, err, c.Schedules().Create(ctx, schedule.Spec{Name: "daily", Cron: "0 2 * * *", Target: target}))
+		time.Sleep(3 * time.Hour) // simulated
+		page, err := c.ListPage(ctx, client.Filter{Name: bureauRun.Name()})
+		succeeds(t, err)
+		o := client.RewindOptions{Guard: backTo("ask")}
+		if p, err := c.Preview(ctx, page.Instances[0].ID, client.Change{Action: history.Rewind, Guard: o.Guard}); err != nil || !p.Plan.Has(history.ObjectionRepeats) {
+			t.Fatalf("got %+v, %v; want an objection", p, err)
+		}
+		o.Undone = o.Undone.AllowRepeats()
+		succeeds(t, c.RewindWith(ctx, page.Instances[0].ID, o))
+		for _, want := range []string{"2", "3"} {
+			time.Sleep(time.Minute) // simulated
+			if got, _, err := client.LastResult(ctx, c, "daily", bureauRun); got != want {
+				t.Fatalf("the last result is %q, %v; want %s", got, err, want)
+			}
+			time.Sleep(24 * time.Hour) // likewise
+		}
+	})
+}
+
+// Half of the runs have completed, and the others wait.
+func TestRerunInBulkThroughAKill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const runs = 20
+		d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+			return startInNode(t, r, append(opts, reprisetest.Nodes(3))...)
+		}, summarize(approval))
+		c, ctx := d.Client(), t.Context()
+		for i := range runs {
+			h, err := client.Run(ctx, c, bureauRun, reprise.None{})
+			time.Sleep(time.Second) // simulated
+			if succeeds(t, err); i%2 == 0 {
+				succeeds(t, client.Raise(ctx, c, h.ID(), bureauApprove, "ok"))
+			}
+		}
+		time.Sleep(time.Minute) // likewise
+		asked := func() (n int) {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			for _, effect := range d.effects {
+				if effect == "ask(q)" {
+					n++
+				}
+			}
+			return n
+		}
+		id, _, err := c.StartJob(ctx, client.Filter{Name: bureauRun.Name()}, client.Change{Action: history.Rewind, Guard: backTo("ask drop approve ignore send")})
+		for succeeds(t, err); asked() == runs; {
+			time.Sleep(time.Millisecond) // likewise
+		}
+		for _, node := range []string{"n1", "n2", "n3"} {
+			d.Kill(node)
+			time.Sleep(10 * time.Second) // likewise
+			d.Restart(node)
+			time.Sleep(10 * time.Second) // likewise
+		}
+		time.Sleep(10 * time.Minute) // likewise
+		job, err := c.Job(ctx, id)
+		waiting, uncounted := c.Count(ctx, client.Filter{Name: bureauRun.Name(), Status: []history.Status{history.Running}})
+		if succeeds(t, err, uncounted); asked() != 2*runs || waiting != runs || len(d.effects) != 3*runs+runs/2 {
+			t.Fatalf("%d have asked, and %d wait; the job is %+v, and the effects are %s", asked(), waiting, job, d.effects)
+		}
+	})
+}
