@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/limiters"
 	"github.com/reprise-run/reprise/partition/internal/purged"
 	"github.com/reprise-run/reprise/partition/internal/queues"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Violation is a broken invariant of a partition's state.
@@ -73,6 +74,10 @@ func (v Violation) String() string {
 //
 // Check reads everything into memory, so it is only for tests and operators.
 func Check(r Reader, partition uint32) ([]Violation, error) {
+	r, err := rows.WithoutStaged(r, rows.TableKey(partition, TableUnfinished, 0))
+	if err != nil {
+		return nil, err
+	}
 	c := checker{partition: partition, instances: make(map[string]*foundRows)}
 	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals, c.checkDropped, c.checkLimiters, c.checkQueues, c.checkReceipts, c.checkReplies, c.checkPurged, c.checkStreams} {
 		if err := check(r); err != nil {

@@ -146,15 +146,16 @@ func copyMarker(a Address, r *Record) []byte {
 }
 
 // keepExecution copies the history before a rewind cuts it, and lists the copy. The record must be the old one.
+// A [StagedRewind] makes the copy itself.
 func (w *rewinding) keepExecution() (err error) {
 	r, size := w.r, w.sizes[len(w.sizes)-1]
 	to := w.Store
-	if size.bytes+r.Episodes*int64(len(historyKey(w.a, copyOf(r), 0))) > rows.UnsplitBytes {
+	if !w.staged && size.bytes+r.Episodes*int64(len(historyKey(w.a, copyOf(r), 0))) > rows.UnsplitBytes {
 		w.WriteAhead(copyMarker(w.a, r), rows.EmptyValue)
 		defer w.Delete(copyMarker(w.a, r))
 		to = allAhead{to}
 	}
-	for next := []byte{}; next != nil && err == nil; {
+	for next := []byte{}; next != nil && err == nil && !w.staged; {
 		next, err = copyHistory(to, w.a, r, next)
 	}
 	if err != nil {
@@ -162,6 +163,15 @@ func (w *rewinding) keepExecution() (err error) {
 	}
 	e := replacedExecution(r, history.Rewind, history.RewoundExecution(r.Execution))
 	e.historyOf, e.Bytes = copyOf(r), size.bytes // older releases did not count
+	if !r.Status.Ended() {
+		end := []history.Event{
+			arrivedEvent(w.now, history.OrchestratorStarted{}),
+			arrivedEvent(w.now, &history.ExecutionCompleted{Status: history.Terminated, Result: history.Payload(`"stopped by a rewind"`)}),
+		}
+		row := history.EncodeEvents(end)
+		rows.Set(w, historyKey(w.a, e.historyOf, e.episodes), row)
+		e.Status, e.Ended, e.episodes, e.Events, e.Bytes = history.Terminated, w.now, e.episodes+1, e.Events+int64(len(end)), e.Bytes+int64(len(row))
+	}
 	r.Earlier, err = trimEarlier(w, w.a, append(slices.Clip(r.Earlier), e), len(r.Earlier), maxReplaced, r.checks, e.Next)
 	return err
 }

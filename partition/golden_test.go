@@ -150,6 +150,7 @@ func stored() map[string][2][]byte {
 		"resumes":     {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Progress: true, Resumes: true, Declared: at(1)}).Encode()},
 		"restarts":    {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Restarts: []history.RestartedRun{{First: "00", Last: "ff", Created: at(1)}}}}).Encode()},
 		"earlier":     {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Earlier: []Earlier{{history.EarlierExecution{ID: "ff", Version: "2", Ended: at(1), Events: 9, Bytes: 300}, "00", 3, 20, 10, []history.Untaken{{Name: "paid", More: 2}}}}}}).Encode()},
+		"replaced":    {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Earlier: []Earlier{{history.EarlierExecution{ID: "ff", Ended: at(1), Events: 9, Bytes: 300, ReplacedBy: history.Rewind, Next: "ee", Status: history.Failed, Release: "v2"}, "ff/old", 3, 0, 0, nil}}}}).Encode()},
 		"repeated":    {streamKey(anAddress, TableStreamWriters, "s", 1), (&streamWriter{Activity: "ask", Stored: 2, Repeated: true}).encode()},
 		"unsent":      {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, WaitedIn: 7, Waits: true}).Encode()},
 		"ready":       {readyKey(anAddress), rows.EmptyValue},

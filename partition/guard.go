@@ -122,7 +122,7 @@ func (w *rewinding) raiseGuard() error {
 	} else if err := w.forgetPark(); err != nil {
 		return err
 	}
-	g.choices, g.claims, g.firstNew = &history.Guard{Decisions: w.Guard.Decisions}, w.Claims(), w.r.NextMessage-uint64(len(w.untaken))
+	g.choices, g.claims, g.firstNew = &history.Guard{Decisions: w.Guard.Decisions}, w.Claims(w.holdsAll), w.r.NextMessage-uint64(len(w.untaken))
 	if w.r.guard, g.hasItems = g, w.hasItems; g.claims != nil {
 		g.reason, g.hadSections = w.reason, w.HasEarlierSteps() || slices.ContainsFunc(w.Past.Rows[w.Cut:], requestsLock)
 	}

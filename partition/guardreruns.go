@@ -77,7 +77,7 @@ func popRerun(s Store, a Address, r *Record, step *history.PlannedStep, inputs .
 		if isFree(0) {
 			continue
 		}
-		top := keptKey(stack, int32(sort.Search(maxRewound, isFree)-1))
+		top := keptKey(stack, int32(sort.Search(int(r.Kept), isFree)-1))
 		k, readErr := readKept(s, top)
 		if err = cmp.Or(err, readErr); err != nil {
 			return nil, err

@@ -61,17 +61,20 @@ func (w *rewinding) keepUnfiredTimers(inline int) error {
 
 // inlineBytes returns how many bytes of a kept row are in the entry itself.
 func (w *rewinding) inlineBytes() int {
-	if lost := slices.Concat(w.Past.Rows[w.Cut:]...); copiedBytes(lost)+w.markBytes() > littleCarried {
-		return min(briefCarried, 2*littleCarried/len(lost)) // the keys of many rows need the rest of the entry
+	if w.staged || w.lostBytes() <= littleCarried {
+		return rows.UnsplitBytes
 	}
-	return rows.UnsplitBytes
+	return min(briefCarried, 2*littleCarried/len(slices.Concat(w.Past.Rows[w.Cut:]...))) // the keys of many rows need the rest of the entry
 }
 
-// markBytes returns about how many bytes the marks of the rewind add.
-func (w *rewinding) markBytes() (n int) {
-	for _, e := range slices.Concat(w.Past.Rows[w.Cut:]...) {
-		intent, _ := history.IntentOf(e.Body)
-		n += len(intent.Name) + len(intent.Target) + history.FailureIn(e.Body).Bytes() + 32
+// lostBytes returns about how many bytes the rewind copies from the events that the history loses, with their marks.
+func (w *rewinding) lostBytes() (n int) {
+	for _, events := range w.Past.Rows[w.Cut:] {
+		n += copiedBytes(events)
+		for _, e := range events {
+			intent, _ := history.IntentOf(e.Body)
+			n += len(intent.Name) + len(intent.Target) + history.FailureIn(e.Body).Bytes() + 32
+		}
 	}
 	for _, reply := range w.Replies {
 		n += 2*len(reply.Step.Name) + len(reply.Step.Failure) + len(reply.Decided.Request)

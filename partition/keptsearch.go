@@ -124,12 +124,16 @@ func (f *keptSearch) takeHashed(e history.Event, began time.Time, withInput bool
 	var row []byte
 	var best *kept
 	prefix := rows.KeptPrefix(f.a, same)
+	// A scan passes the rows that were deleted before, so a long loop with a sleep must do without it.
+	if k, err := f.takeIf(keptKey(prefix, e.ID), func(k *kept) bool { return withInput || !k.hasInput() }); k != nil || err != nil {
+		return k, err
+	}
 	err := rows.ScanWhole(f.s, prefix, rows.PrefixEnd(prefix), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
-		if err == nil && (withInput || !k.hasInput()) && (best == nil || keptID(key) == e.ID) {
+		if err == nil && (withInput || !k.hasInput()) {
 			row, best = slices.Clone(key), k
 		}
-		return best == nil || keptID(key) < e.ID, err
+		return best == nil, err
 	})
 	if err != nil || best == nil {
 		return nil, err

@@ -11,8 +11,8 @@ import (
 // An entity carries out a call even if the caller has stopped waiting, and a call has no key. So the caller keeps the
 // reply, and a rewind gives it to the code instead of sending the call again.
 
-// lateReplyBytes divided by n is how large a reply may be to become the nth kept row. The longest history that can be
-// rewound has less than [maxCopiedBytes] of them.
+// lateReplyBytes divided by n is how large a reply may be to become the nth kept row. So a million of them have less than
+// [maxCopiedBytes].
 const lateReplyBytes = maxCopiedBytes / 16
 
 // MayRepeat reports whether a rewind has kept something for the next decisions of a running instance.
@@ -46,7 +46,7 @@ func KeepEarlierReply(s Store, a Address, r *Record, m *InboxMessage, caller his
 
 func (r *Record) hasRoomFor(reply *InboxMessage) bool {
 	size := int64(reply.PayloadBytes() + history.FailureIn(reply.Event.Body).Bytes())
-	return r.Events <= maxPastEvents && size <= lateReplyBytes/(r.Kept+1)
+	return size <= lateReplyBytes/(r.Kept+1)
 }
 
 func keepReply(s Store, a Address, r *Record, m *InboxMessage, inline int) error {

@@ -160,7 +160,7 @@ func (g *agent) rewind(p history.Payload) {
 	g.turn([]history.Body{&history.TaskFailed{TaskID: failed, Failure: failure}}, call(p[3:]))
 	g.turn([]history.Body{&history.TaskCompleted{TaskID: other, Result: p[4:]}}, &history.ExecutionCompleted{Status: history.Failed, Failure: failure})
 	again := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: "model"}, {Choice: history.Ignore, Step: "model"}}}
-	fx, err := Rewind(g.s, anAddress, g.r, RewindOptions{Guard: again}, at(0)) // the agent goes on with other steps
+	fx, err := Rewind(g.s, anAddress, g.r, RewindOptions{Guard: again, BelowRerunLevel: true}, at(0)) // the agent goes on with other steps, and no copy stays
 	must(g.t, err)
 	g.resumed(fx)
 	kept, err := ReadKept(g.s, anAddress, nil)

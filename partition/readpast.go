@@ -1,14 +1,14 @@
 package partition
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
-// maxPastEvents and maxPastBytes bound what is read for a rewind, because the partition waits meanwhile.
+// maxPastEvents and maxPastBytes bound what is read for a rewind that cannot be staged, because the partition waits meanwhile.
 const (
 	maxPastEvents = 100_000
 	maxPastBytes  = 256 << 20
@@ -24,8 +24,9 @@ type storedPast struct {
 // readPast reads the history of an instance. Of its large payloads, it reads only those that a rewind writes again.
 // The others may be far more than what is stored.
 func readPast(r Reader, a Address, rec *Record, notes history.Notes, o rewind.Options) (*storedPast, error) {
-	if rec.Events > maxPastEvents {
-		return nil, fmt.Errorf("%w: its history has %d events; at most %d are allowed; restart it instead", history.ErrNotRewindable, rec.Events, maxPastEvents)
+	err := cmp.Or(refuseBelowLevel(int(rec.Events), maxPastEvents, "events are in its history"), refuseBelowLevel(int(rec.Bytes), maxPastBytes, "bytes are in its history"))
+	if err != nil && o.FailuresOnly {
+		return nil, err
 	}
 	p, err := readPastWith(r, a, rec, notes, func(int64, history.Event) bool { return true })
 	if err != nil || !p.omits {
@@ -36,27 +37,20 @@ func readPast(r Reader, a Address, rec *Record, notes history.Notes, o rewind.Op
 		return p, nil // the caller finds that, too, and needs no payloads
 	}
 	cut := way.Cut
-	if err := refuseCopies(copiedBytes(slices.Concat(p.Rows[cut:]...))); err != nil {
-		return nil, err
-	}
 	return readPastWith(r, a, rec, notes, func(row int64, e history.Event) bool { return row < cut && !p.IsResent(e.ID, cut) })
 }
 
 // readPastWith reads the history without the large payloads that omit selects.
 func readPastWith(r Reader, a Address, rec *Record, notes history.Notes, omit func(row int64, e history.Event) bool) (*storedPast, error) {
-	p, size, total := &storedPast{Past: rewind.NewPast(rec.StoredAs(), notes), sizes: make([]historySize, 1)}, 0, historySize{}
+	p, total := &storedPast{Past: rewind.NewPast(rec.StoredAs(), notes), sizes: make([]historySize, 1)}, historySize{}
 	h := HistoryReader{Address: a, Execution: rec.StoredAs(), Omit: func(e history.Event) bool { return omit(int64(len(p.Rows)), e) }}
 	err := scanEpisodes(r, a, rec.StoredAs(), 0, rec.Episodes, func(_ int64, data []byte) (bool, error) {
 		stored, err := decodeEpisodeRow(data)
 		if err != nil {
 			return false, err
 		}
-		filled, err := h.fill(r, stored)
-		if err != nil {
+		if _, err := h.fill(r, stored); err != nil {
 			return false, err
-		}
-		if size += len(data) + filled; size > maxPastBytes {
-			return false, fmt.Errorf("%w: its history has more than %d bytes; restart it instead", history.ErrNotRewindable, maxPastBytes)
 		}
 		total.add(stored)
 		p.sizes, p.omits = append(p.sizes, total), p.omits || len(stored.refs) > 0

@@ -19,12 +19,12 @@ import (
 // The rest of the history stays where it is, under the ID of the old execution. The new one has another
 // ID, so that late results of the old one are refused.
 
-// maxRewound is how many decisions an instance may repeat when it is rewound, together with the events
-// and updates that it takes again, and maxResentBytes how many bytes begin these decisions again. All of
-// that is in one entry.
+// maxRewound bounds the rows of a rewind that cannot be staged, and maxResentBytes the payloads that it sends in its entry.
+// maxKeptChildren bounds the IDs in its event.
 const (
-	maxRewound     = 30_000
-	maxResentBytes = 16 << 20
+	maxRewound      = 30_000
+	maxResentBytes  = 16 << 20
+	maxKeptChildren = 250_000
 )
 
 // RewindOptions say how an instance is rewound.
@@ -44,11 +44,12 @@ type RewindOptions struct {
 	BelowRerunLevel bool
 
 	forecast bool // nothing will be written
+	staged   bool // see stagedrewind.go
 }
 
 // Rewind lets an instance run on from before its failure, or from another step. If it has not ended, all its messages
 // must be stored. The caller carries out the effects, and then gives the instance a turn. If the error is an
-// [history.ErrNotRewindable], nothing is written.
+// [history.ErrNotRewindable], nothing is written. A run that [IsLarge] needs [StageRewind], if the cluster has the level.
 func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx Effects, err error) {
 	w, err := planRewind(s, a, r, o)
 	if err != nil {
@@ -137,6 +138,9 @@ type rewinding struct {
 	pause  time.Duration // since the end; timers stood still
 	reason string
 	forked bool // the instance is a new fork, and repeats nothing
+	staged bool // see [RewindOptions]
+	// holdsAll is set if the open work waits for the first turn, even if there is nothing to claim.
+	holdsAll bool
 	// untaken are the events that were in the inbox at the end, or came later.
 	untaken      []history.Event
 	untakenRows  int

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// TestRewindOfManyEvents rewinds an instance that has taken many events since its first failure. All of
-// them would come into one entry, so their number is limited. The activity and the end count, too.
+// TestRewindOfManyEvents rewinds an instance that has taken many events since its first failure. Below the
+// format level for staged rewinds, all of them would come into one entry, so their number is limited. The activity and the end count, too.
 func TestRewindOfManyEvents(t *testing.T) {
 	for events, want := range map[int]error{maxRewound - 2: nil, maxRewound - 1: history.ErrNotRewindable} {
 		s := newMapStore()
@@ -28,9 +28,14 @@ func TestRewindOfManyEvents(t *testing.T) {
 			{ID: 1, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: failure}},
 		}}})
 		rows := len(s.rows)
-		_, err := Rewind(s, anAddress, r, RewindOptions{}, at(3))
+		_, err := Rewind(s, anAddress, r, RewindOptions{BelowRerunLevel: true}, at(3))
 		if !errors.Is(err, want) || want != nil && len(s.rows) != rows {
 			t.Errorf("rewind with %d events: %v; %d rows before, %d afterwards", events, err, rows, len(s.rows))
+		}
+		if want != nil {
+			if x, err := StageRewind(s, anAddress, r, RewindOptions{}, at(3)); err != nil || r.Stored != int64(events+1) || x.rows.LastBytes > 1<<12 {
+				t.Errorf("staged rewind with %d events: %v; %d are returned", events, err, r.Stored)
+			}
 		}
 	}
 }
@@ -60,7 +65,7 @@ func TestResultsCopiedAtTheEnd(t *testing.T) {
 		apply(t, s, r, Turn{Began: at(0), Episode: history.Episode{Decided: activities}})
 		apply(t, s, r, turn)
 		if name == "recorded" {
-			if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(2)); !errors.Is(err, history.ErrNotRewindable) {
+			if _, err := Rewind(s, anAddress, r, RewindOptions{BelowRerunLevel: true}, at(2)); !errors.Is(err, history.ErrNotRewindable) {
 				t.Errorf("rewind: %v", err)
 			}
 		}
@@ -76,12 +81,12 @@ func TestResultsCopiedAtTheEnd(t *testing.T) {
 	}
 }
 
-// The partition waits while a history is read for a rewind, so a very long one is not read at all.
+// Below that level, the partition waits while a history is read for a rewind, so a very long one is not read at all.
 func TestLongHistoryIsNotRewound(t *testing.T) {
 	s := newMapStore()
 	r := NewRecord(&history.ExecutionStarted{Name: "long", ExecutionID: "x1"}, at(0))
 	r.Status, r.Events = history.Failed, maxPastEvents+1
-	if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(2)); !errors.Is(err, history.ErrNotRewindable) || len(s.rows) > 0 {
+	if _, err := Rewind(s, anAddress, r, RewindOptions{BelowRerunLevel: true}, at(2)); !errors.Is(err, history.ErrNotRewindable) || len(s.rows) > 0 {
 		t.Errorf("%v, and %d rows were written", err, len(s.rows))
 	}
 }

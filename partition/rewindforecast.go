@@ -15,6 +15,9 @@ func IsWantedChild(r *Record, c history.WantedChild) bool {
 // ForecastRewind returns what [Rewind] would do, or the same [history.ErrNotRewindable].
 func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f history.RewindForecast, err error) {
 	o.forecast = true
+	if s, err = withoutStaged(s, a); err != nil {
+		return f, err
+	}
 	w, err := planRewind(s, a, r, o)
 	if w == nil {
 		if codes := rewind.ObjectionsOf(err); errors.Is(err, history.ErrNotRewindable) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rewind"
@@ -30,7 +29,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		return nil, err
 	}
 	plan, refusal := rewind.NewPlan(p.Past, options)
-	w := &rewinding{a: a, r: r, Plan: plan, sizes: p.sizes}
+	w := &rewinding{a: a, r: r, Plan: plan, sizes: p.sizes, staged: o.staged}
 	w.children = p.KeptChildren(w.Cut)
 	refused, err := w.findRefusals()
 	if err != nil {
@@ -66,7 +65,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	}
 	allowed := o.Undone.AllowsRepeats()
 	itemsErr, repeatsErr := w.checkItems(s, allowed), w.Settle(earlier)
-	if refusal = cmp.Or(refusal, w.CheckSections(), undecided); refusal == nil && itemsErr == nil {
+	if refusal = cmp.Or(refusal, w.CheckSections(), undecided, w.checkDropped()); refusal == nil && itemsErr == nil {
 		itemsErr = w.findItems(s, earlier.Left, allowed)
 	}
 	if allowed {
@@ -121,10 +120,9 @@ func (w *rewinding) addLateOutcomes(s Reader, inbox []history.Event) (err error)
 	return err
 }
 
-// check refuses what is too much for one entry. left are the decisions that earlier rewinds have kept. An executor
-// holds them in memory, together with the new ones.
+// check refuses what is too much for the entry that commits a rewind. left are the decisions that earlier rewinds have kept.
 func (w *rewinding) check(left []history.KeptDecision) error {
-	repeated, resent := len(w.untaken), 0
+	repeated, resent, updates := len(w.untaken), 0, len(w.reopenedUpdates())+len(w.movable)
 	for _, d := range w.Past.Decisions {
 		if d.IsOpen(w.Cut) && d.IsWork() {
 			resent += againBytes(d) + PlaceBytes(w.r, d.Body)
@@ -141,35 +139,54 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 	}
 	for _, events := range w.Past.Rows[w.Cut:] {
 		for _, e := range events {
-			if k := e.Body.Kind(); k == history.KindEventRaised || k == history.KindUpdateRequested {
+			switch e.Body.Kind() {
+			case history.KindEventRaised:
 				repeated++
+			case history.KindUpdateRequested:
+				updates++
 			}
 		}
 	}
-	copied := copiedBytes(slices.Concat(w.Past.Rows[w.Cut:]...)) + w.markBytes()
+	if err := cmp.Or(refuseBeyond(updates, maxRewound, "updates would come again"), refuseBeyond(len(w.children), maxKeptChildren, "children would keep their IDs")); err != nil {
+		return err
+	}
+	if !w.FailuresOnly { // held steps begin turn by turn, and time stands still until the first one
+		w.holdsAll, w.rowsLeft, w.bytesLeft = w.staged || resent > maxResentBytes, maxRewound+repeated, maxCopiedBytes
+		return nil
+	}
+	copied := w.lostBytes()
 	for _, d := range left {
 		copied += len(d.Input) + len(d.Outcome) + len(d.Intent.Target) + len(d.Intent.Name) + len(d.Ref)
 	}
-	if err := refuseCopies(copied); err != nil {
-		return err
+	repeated = max(repeated, len(w.children)) + updates
+	w.rowsLeft, w.bytesLeft = maxRewound-repeated, maxCopiedBytes-copied
+	return cmp.Or(refuseBelowLevel(copied, maxCopiedBytes, "bytes of inputs and results have followed its first failure"),
+		refuseBelowLevel(resent, maxResentBytes, "bytes of inputs, tags and options would be sent again"),
+		refuseBelowLevel(repeated, maxRewound, "decisions and messages have followed its first failure"))
+}
+
+// checkDropped is [rewinding.check] for the messages that the operator drops.
+func (w *rewinding) checkDropped() error {
+	count, bytes := 0, 0
+	for _, m := range w.Messages {
+		if m.Choice == history.Drop {
+			count, bytes = count+1, bytes+InlineBytes(len(history.PayloadOf(m.Body)))
+		}
 	}
-	if resent > maxResentBytes {
-		return fmt.Errorf("%w: its activities, children and entities would get %d bytes of inputs, tags and options again; at most %d are allowed; restart it instead", history.ErrNotRewindable, resent, maxResentBytes)
+	return cmp.Or(refuseBeyond(count, maxRewound, "messages would be dropped"), refuseBeyond(bytes, maxResentBytes, "bytes of messages would be dropped"))
+}
+
+func refuseBeyond(n, most int, what string) error {
+	if n > most {
+		return fmt.Errorf("%w: %d %s; at most %d are allowed; go back to a later step, or restart it instead", history.ErrNotRewindable, n, what, most)
 	}
-	if repeated = max(repeated, len(w.children)); repeated > maxRewound {
-		return fmt.Errorf("%w: %d decisions and events have followed its first failure; at most %d are allowed; restart it instead", history.ErrNotRewindable, repeated, maxRewound)
-	}
-	open := len(w.reopenedUpdates()) + len(w.movable)
-	if repeated+open > maxRewound {
-		return fmt.Errorf("%w: %d updates with a message ID or a start have no reply; at most %d are allowed here; restart it instead", history.ErrNotRewindable, open, maxRewound-repeated)
-	}
-	w.rowsLeft, w.bytesLeft = maxRewound-repeated-open, maxCopiedBytes-copied
 	return nil
 }
 
-func refuseCopies(bytes int) error {
-	if bytes > maxCopiedBytes {
-		return fmt.Errorf("%w: inputs and results of %d bytes have followed its first failure; at most %d are allowed; restart it instead", history.ErrNotRewindable, bytes, maxCopiedBytes)
+// refuseBelowLevel is for the limits of a cluster that cannot stage a rewind yet.
+func refuseBelowLevel(n, most int, what string) error {
+	if n > most {
+		return fmt.Errorf("%w: %d %s; at most %d are allowed below format level %d; finish the upgrade of the cluster", history.ErrNotRewindable, n, what, most, history.RerunLevel)
 	}
 	return nil
 }

@@ -19,9 +19,6 @@ func (w *rewinding) readInbox(s Reader) (outcomes []history.Event, refusal error
 	if r.Status.Ended() {
 		return nil, nil
 	}
-	if err := refuseCopies(int(r.StoredBytes)); err != nil {
-		return nil, err
-	}
 	inbox, err := ReadInbox(s, w.a)
 	if err != nil {
 		return nil, err

@@ -137,8 +137,8 @@ func TestConversationIsStoredOnce(t *testing.T) {
 		}
 		hub, err := c.TaskHub(ctx)
 		must(err)
-		// Three instances; a rewind and a fork each begin with a whole copy.
-		if size := int64(chatSteps * chatMessageBytes); hub.Bytes > 3*3*size {
+		// Three instances and the execution before the rewind; a rewind and a fork each begin with a whole copy.
+		if size := int64(chatSteps * chatMessageBytes); hub.Bytes > (3*3+2)*size {
 			t.Errorf("conversations of %d bytes each have stored %d", size, hub.Bytes)
 		}
 

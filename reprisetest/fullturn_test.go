@@ -100,7 +100,7 @@ func TestParallelCallsWithOneDocument(t *testing.T) {
 					}
 					return pause
 				}
-				broken.Store(c.size == 1e6) // so many small inputs are beyond the limits of a rewind and a fork
+				broken.Store(c.size == 1e6) // so many small inputs are beyond the limits of a fork
 				h, err := client.Run(ctx, n.Client(), review, reprise.None{}, client.WithID("review"))
 				must(err)
 				if !broken.Load() {
@@ -114,7 +114,7 @@ func TestParallelCallsWithOneDocument(t *testing.T) {
 				broken.Store(false)
 				must(n.Client().RewindWith(ctx, "review", decide(history.RunAgain, activity.Name(), child.Name(), read.Name())))
 				pause := verify("review")
-				if hub, err := n.Client().TaskHub(ctx); err != nil || c.kind != "children" && hub.Bytes > 1.1e6 {
+				if hub, err := n.Client().TaskHub(ctx); err != nil || c.kind != "children" && hub.Bytes > 2*1.1e6 { // with the execution before the rewind
 					t.Errorf("%d bytes are stored: %v", hub.Bytes, err)
 				}
 				if c.kind != "entities" { // a fork cannot wait for an entity

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -12,6 +11,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // Results may come before the survey of the nodes is over. They wait for it, and then go into
@@ -149,7 +150,7 @@ func TestMessagesOfManyFitIntoEntries(t *testing.T) {
 }
 
 // An instance has started children in several turns, each within the limits. A rewind would start all of them
-// again in one entry. It is refused before that entry ends the leadership.
+// again in one entry. That entry would end the leadership, so they are held, and start turn by turn.
 func TestRewindFitsIntoEntry(t *testing.T) {
 	dose.FullOnly(t, "fills a whole entry")
 	synctest.Test(t, func(t *testing.T) {
@@ -170,8 +171,13 @@ func TestRewindFitsIntoEntry(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if err := s.leader.Rewind(t.Context(), api.RewindRequest{Instance: ref("a")}); !errors.Is(err, api.ErrNotRewindable) {
-			t.Errorf("rewind: %v, want %v", err, api.ErrNotRewindable)
+		again := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: "sleep:100h"}}}
+		if err := s.leader.Rewind(t.Context(), api.RewindRequest{Instance: ref("a"), Guard: again}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if r, err := partition.ReadRecord(state.Applied{Reader: s.db}, partition.NewAddress(7, ref("a").Hub, "a")); err != nil || r.Children != 1200 || r.IsClaiming() {
+			t.Errorf("after the rewind: %v, %v", r, err)
 		}
 	})
 }

@@ -58,12 +58,17 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	}
 	// The loop cannot wait for memory, so the caller does. Short histories are read too quickly to add up.
-	if pool := l.cfg.Memory.Replays; in.record.Bytes > pool.Size()/4 && pool.Used() > pool.Size()/2 {
+	waits := in.record.Status.Ended() && l.largeRewinds.takes(in.record)
+	if pool := l.cfg.Memory.Replays; !waits && rewindBytes(in.record) > pool.Size()/4 && pool.Used() > pool.Size()/2 {
 		q.done <- outcome{err: fmt.Errorf("%w: %w", api.ErrOverloaded, errMemoryBusy)}
 		return nil
 	}
 	before := *in.record
 	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes, Guard: r.Guard})
+	if errors.Is(err, errPreparing) {
+		l.largeRewinds.wait(q, in.addr)
+		return nil
+	}
 	if errors.Is(err, api.ErrNotRewindable) {
 		l.answer(q, api.StartAnswer{}, err)
 		return nil
@@ -84,6 +89,7 @@ func takesDecisions(r *partition.Record, g *history.Guard) bool {
 }
 
 // rewind carries out [partition.Rewind]. If that is not possible, it returns [api.ErrNotRewindable], and nothing has changed.
+// The same holds for [errPreparing].
 //
 // The next turn writes the same rows of history that this entry deletes. The pieces of a large row go to
 // the log before their entry, so that turn needs another entry: this one would delete them.
@@ -99,12 +105,11 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 			return err
 		}
 	}
-	s := struct {
-		partition.Store
-		*rewindMemory
-	}{&ep.state, takeForRewind(&ep.cfg.Memory, &ep.state, in.record.Bytes)}
-	defer s.give()
-	fx, err := partition.Rewind(s, in.addr, in.record, o, ep.now)
+	commit := ep.rewindAtOnce
+	if ep.instances.largeRewinds.takes(in.record) {
+		commit = ep.instances.largeRewinds.commit
+	}
+	fx, err := commit(in, o)
 	if err != nil {
 		return err
 	}
@@ -126,6 +131,16 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 	return ep.runOn(in, fx)
 }
 
+func (ep *episodes) rewindAtOnce(in *loadedInstance, o partition.RewindOptions) (partition.Effects, error) {
+	ep.instances.largeRewinds.abandon(in.addr) // it may have been large a moment ago
+	s := struct {
+		partition.Store
+		*rewindMemory
+	}{&ep.state, takeForRewind(&ep.cfg.Memory, &ep.state, rewindBytes(in.record))}
+	defer s.give()
+	return partition.Rewind(s, in.addr, in.record, o, ep.now)
+}
+
 // stopWork gives up the episode and the attempts of an execution that a rewind has stopped.
 func (ep *episodes) stopWork(in *loadedInstance) {
 	ep.dropJob(in)
@@ -141,17 +156,33 @@ func (ep *episodes) stopWork(in *loadedInstance) {
 // refuseLargeRewind returns [api.ErrNotRewindable] if the node has too little memory for a rewind, which reads the whole
 // history.
 func refuseLargeRewind(b *memory.Budget, rec *partition.Record) error {
-	if most := b.Replays.Size() + b.Executions; rec.Bytes > most {
+	most := b.Replays.Size() + b.Executions
+	if bytes := rec.Bytes + rec.StoredBytes; bytes > most {
 		return fmt.Errorf("%w: its history has %d MiB, and the node has memory for %d MiB; give the nodes more memory, or restart it instead",
-			api.ErrNotRewindable, rec.Bytes>>20, most>>20)
+			api.ErrNotRewindable, bytes>>20, most>>20)
+	}
+	if events := max(2*most/rewoundEventBytes, minRewoundEvents); rec.Events > events {
+		return fmt.Errorf("%w: its history has %d events, and the node has memory for %d; give the nodes more memory, or restart it instead",
+			api.ErrNotRewindable, rec.Events, events)
 	}
 	return nil
 }
 
+// A rewind needs about rewoundEventBytes of memory for each event. Any node takes minRewoundEvents.
+const (
+	rewoundEventBytes = 1000
+	minRewoundEvents  = 100_000
+)
+
+// rewindBytes returns about how much memory a rewind needs, without the payloads that it makes whole.
+func rewindBytes(rec *partition.Record) int64 {
+	return rec.Bytes + rec.StoredBytes + rec.Events*rewoundEventBytes
+}
+
 // rewindMemory counts what a rewind reads: the stored history, and the payloads that it makes whole.
 type rewindMemory struct {
+	partition.Reader
 	budget   *memory.Budget
-	rows     partition.Reader
 	held     int64
 	payloads int64
 }
@@ -159,7 +190,7 @@ type rewindMemory struct {
 // takeForRewind counts the memory at once, because the loop cannot wait.
 func takeForRewind(b *memory.Budget, rows partition.Reader, bytes int64) *rewindMemory {
 	b.Replays.Add(bytes)
-	return &rewindMemory{budget: b, rows: rows, held: bytes}
+	return &rewindMemory{Reader: rows, budget: b, held: bytes}
 }
 
 // Reserve implements [partition.Reserver].
@@ -171,7 +202,7 @@ func (m *rewindMemory) Reserve(bytes int) (partition.Reader, error) {
 	}
 	m.budget.Replays.Add(int64(bytes))
 	m.held += int64(bytes)
-	return m.rows, nil
+	return m.Reader, nil
 }
 
 func (m *rewindMemory) give() { m.budget.Replays.Give(m.held) }
@@ -206,7 +237,8 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 		return err
 	}
 	in.record.WasUnclear = note.Unclear != ""
-	if in.record.WasUnclear && note.Unclear != in.record.StartedAs() { // a retry has replaced that run
+	// A retry has replaced that run, unless this message has been here before, and has waited for the rewind.
+	if run := in.record.StartedAs(); in.record.WasUnclear && run != note.Unclear && run != rewound.Start.ExecutionID {
 		in.record.FollowsUnclear = true
 	}
 	in.record.AdoptedInFirst = in.record.Version == "" && in.record.InFirstExecution()

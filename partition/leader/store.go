@@ -86,5 +86,20 @@ func (v *view) WriteAhead(key, value []byte) {
 	}
 }
 
+// DeleteAhead is like WriteAhead for the deletion of a row that changes no count. The log takes only so many entries in
+// a row, so these are larger.
+func (v *view) DeleteAhead(key []byte) {
+	if v.ahead == nil {
+		v.ahead = &entry{}
+	}
+	v.DeleteIn(&v.ahead.Writes, key)
+	if v.ahead.size() >= largeAhead {
+		v.aheadFull()
+	}
+}
+
+// largeAhead is the size of entries of which there may be very many in a row.
+const largeAhead = 16 << 20
+
 // countsDue: counting goes on until nothing is left.
 func (v *view) countsDue() time.Duration { return dueIf(len(v.Counts.Left) > 0) }

@@ -1,10 +1,12 @@
 package rewind
 
 import (
+	"bytes"
 	"math/big"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/klauspost/compress/s2"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -29,6 +31,8 @@ type Claims struct {
 	// may be an undo, or an old step with another input, and the reply may need it.
 	replies []byte
 	leading []string
+	// compresses is set if long sets may be stored in compressed form, which needs [history.RerunLevel].
+	compresses bool
 
 	asked   int32 // the highest number of a step that the code wants to run again
 	watched int32 // the highest number of such a step that an old timer or message may beat
@@ -45,7 +49,7 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 	rows.NestedField(c, *v != nil, pack.Count(13, false, *v != nil && len((*v).replies)+len((*v).leading) > 0), func() {
 		cl := rows.OrNew(v)
 		pack.Number(c, &cl.rewind)
-		pack.Binary(c, &cl.unclaimed)
+		cl.setField(c, &cl.unclaimed)
 		pack.Number(c, &cl.base)
 		pack.Number(c, &cl.earlier)
 		number, filter, woken := int32(0), uint64(0), cl.overtaken // of release 0.6
@@ -60,17 +64,38 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 		pack.Number(c, &filter)
 		pack.Number(c, &cl.wokenAt)
 		pack.Number(c, &number)
-		pack.Binary(c, &cl.replies)
+		cl.setField(c, &cl.replies)
 		pack.Texts(c, &cl.leading)
 	}, 15)
 }
 
+// setField stores a set. Each turn writes it, so a long one is compressed. A zero, with which no set begins, says so.
+func (c *Claims) setField(codec *pack.Codec, set *[]byte) {
+	stored := *set
+	if codec.R == nil && c.compresses && len(stored) > 256 {
+		stored = append([]byte{0}, s2.Encode(nil, stored)...)
+	}
+	if pack.Binary(codec, &stored); codec.R == nil {
+		return
+	}
+	if *set = stored; len(stored) > 0 && stored[0] == 0 {
+		size, err := s2.DecodedLen(stored[1:])
+		if c.compresses = true; err == nil && size <= rows.MaxBytes {
+			*set, err = s2.Decode(nil, stored[1:])
+		}
+		if err != nil || size > rows.MaxBytes {
+			codec.R.Fail("invalid set of unclaimed steps")
+		}
+	}
+}
+
 func (w *Plan) identity() uint64 { return xxhash.Sum64String(string(w.Past.Execution)) | 1 }
 
-// Claims returns what the run must claim; nil if the rule would never hold anything back.
-func (w *Plan) Claims() *Claims {
+// Claims returns what the run must claim; nil if the rule would never hold anything back, unless always is set.
+func (w *Plan) Claims(always bool) *Claims {
 	c := newClaims(w.identity())
-	needed, marks := len(w.Held) > 0, slices.Clone(w.earlier)
+	c.compresses = !w.FailuresOnly
+	needed, marks := len(w.Held) > 0 || always, slices.Clone(w.earlier)
 	for _, s := range w.steps {
 		m := w.marks[s.first()]
 		marks = append(marks, m)
@@ -130,19 +155,30 @@ func (c *Claims) Recount(marks []*Mark, g *history.Guard) {
 	if all := slices.Concat(numbers, replies); len(all) > 0 {
 		c.base = slices.Min(all)
 	}
-	c.unclaimed, c.replies = c.withBits(nil, 1, numbers...), c.withBits(nil, 1, replies...)
+	c.unclaimed, c.replies = c.setOf(numbers), c.setOf(replies)
 }
 
-// withBits returns a copy of a set in which the bits for some numbers have a value.
-func (c *Claims) withBits(set []byte, value uint, numbers ...int32) []byte {
-	bits := new(big.Int).SetBytes(set)
-	for _, n := range numbers {
-		bits.SetBit(bits, int(n-c.base), value)
-	}
-	if bits.Sign() == 0 {
+// setOf returns a big-endian integer with a bit for each number.
+func (c *Claims) setOf(numbers []int32) []byte {
+	if len(numbers) == 0 {
 		return nil
 	}
-	return bits.Bytes()
+	set := make([]byte, (slices.Max(numbers)-c.base)/8+1)
+	for _, n := range numbers {
+		set[len(set)-1-int(n-c.base)/8] |= 1 << ((n - c.base) % 8)
+	}
+	return set
+}
+
+// without returns a copy of a set that lacks a number.
+func (c *Claims) without(set []byte, n int32) []byte {
+	i := len(set) - 1 - int(n-c.base)/8
+	if n < c.base || i < 0 {
+		return set
+	}
+	set = slices.Clone(set)
+	set[i] &^= 1 << ((n - c.base) % 8)
+	return bytes.TrimLeft(set, "\x00")
 }
 
 // MustBeClaimed reports whether other steps wait for this one.
@@ -169,9 +205,9 @@ func (c *Claims) Claim(m *Mark, g *history.Guard) {
 	case !c.Knows(m):
 		c.earlier--
 	case m.isReply():
-		c.replies = c.withBits(c.replies, 0, m.Step.Number)
+		c.replies = c.without(c.replies, m.Step.Number)
 	default:
-		c.unclaimed = c.withBits(c.unclaimed, 0, m.Step.Number)
+		c.unclaimed = c.without(c.unclaimed, m.Step.Number)
 	}
 }
 

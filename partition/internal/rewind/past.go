@@ -27,6 +27,7 @@ type Past struct {
 	// awaitsCanceled is set if the code waits for an activity that it cancels. Old rules and plain SDKs do not.
 	awaitsCanceled bool
 
+	ordered  []*Decision         // see [Past.InDecidedOrder]
 	notes    history.Notes       // those that the rows lack
 	deadline time.Time           // of the run
 	expired  map[int64]*Decision // the first wait that has expired in an episode
@@ -94,6 +95,7 @@ func (p *Past) Fork(row int64, e history.ExecutionID) {
 
 func (p *Past) Add(e history.Event, row int64, execution history.ExecutionID) {
 	if e.ID != history.NoID {
+		p.ordered = nil
 		p.Decisions[e.ID] = &Decision{Event: e, Row: row, execution: execution, DecidedBy: execution, CanceledRow: -1, askedRow: -1, items: e.Items()}
 	}
 	if of, ok := history.OutcomeOf(e.Body); ok && p.Decisions[of] != nil {
@@ -164,9 +166,12 @@ func (p *Past) NoteOf(e history.Event) (history.Note, error) {
 	return e.Note()
 }
 
-// InDecidedOrder returns the decisions in their order.
+// InDecidedOrder returns the decisions in their order. Callers share the slice.
 func (p *Past) InDecidedOrder() []*Decision {
-	return slices.SortedFunc(maps.Values(p.Decisions), func(x, y *Decision) int { return int(x.ID) - int(y.ID) })
+	if len(p.ordered) != len(p.Decisions) {
+		p.ordered = slices.SortedFunc(maps.Values(p.Decisions), func(x, y *Decision) int { return int(x.ID) - int(y.ID) })
+	}
+	return p.ordered
 }
 
 // FailureText says briefly why the instance has failed. The rest of the history does not tell that any more.

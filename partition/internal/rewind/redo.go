@@ -2,6 +2,7 @@ package rewind
 
 import (
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -18,7 +19,7 @@ func (w *Plan) MarkRedone() {
 	for _, s := range w.steps {
 		undone[s.name()] = undone[s.name()] || undos[s.last().ID] != nil
 	}
-	until := int64(0) // the episode in which the last one has ended
+	until := []int64{0} // for the first so many, the episode in which the last one has ended
 	for _, s := range w.steps {
 		// For a step that a saga has undone, the choice only confirms the redo. Its name must not reach others then.
 		chosen := w.Guard.Has(history.Redo, strconv.Itoa(int(s.number()))) || w.Guard.Has(history.Redo, s.name()) && !undone[s.name()]
@@ -27,18 +28,16 @@ func (w *Plan) MarkRedone() {
 			for _, d := range s {
 				d.Void = true
 			}
-			w.redone, until = append(w.redone, s), max(until, s.last().EndedIn())
+			until = append(until, max(until[len(w.redone)], s.last().EndedIn()))
+			w.redone = append(w.redone, s)
 		}
 	}
 	for _, d := range w.Past.Decisions { // a time limit that fired at once would beat the step
-		if d.Body.Kind() == history.KindTimerCreated && d.Row >= w.Cut && d.Row < until && w.racesRedone(d) {
-			d.Skipped = true
+		if d.Body.Kind() == history.KindTimerCreated && d.Row >= w.Cut {
+			begun := sort.Search(len(w.redone), func(i int) bool { return w.redone[i].first().Row >= d.OutcomeRow })
+			d.Skipped = d.Skipped || d.Row < until[begun]
 		}
 	}
-}
-
-func (w *Plan) racesRedone(timer *Decision) bool {
-	return slices.ContainsFunc(w.redone, func(s step) bool { return timer.Row < s.last().EndedIn() && timer.OutcomeRow > s.first().Row })
 }
 
 // followsPoint reports whether the code has made a decision after the point.

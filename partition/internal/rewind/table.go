@@ -19,6 +19,10 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 			forgotten[id] = true
 		}
 	}
+	unconfirmed := make(map[*Decision]bool)
+	for _, d := range w.unconfirmed {
+		unconfirmed[d] = true
+	}
 	marks := make([]*Mark, 0, len(w.steps)+len(w.earlier))
 	for _, s := range w.steps {
 		if marks = append(marks, w.marks[s.first()]); slices.Contains(s, w.from) {
@@ -39,7 +43,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 		}
 		line := *m.Step
 		switch reason := w.objectionTo(s, forgotten[d.ID], t.Objections); {
-		case slices.Contains(w.unconfirmed, s[0]):
+		case unconfirmed[s[0]]:
 			line.Fate, line.Reason, line.Choices = history.FateDecide, history.ReasonKeyUnread, []history.Choice{history.Redo}
 		case reason != "":
 			line.Fate, line.Reason = history.FateDecide, reason

@@ -6,8 +6,9 @@ import "slices"
 type Draft struct {
 	below   Reader
 	written map[string][]byte // nil: deleted
-	keys    []string          // of written, sorted; only those that were set
-	err     error             // of DeleteRange; the next read returns it
+	keys    []string          // of written; the first sorted ones are in order
+	sorted  int
+	ranges  [][2]string // that were deleted
 }
 
 // NewDraft returns a draft without writes.
@@ -15,20 +16,35 @@ func NewDraft(below Reader) *Draft { return &Draft{below: below, written: make(m
 
 // Get implements [Reader].
 func (d *Draft) Get(key []byte) ([]byte, error) {
-	if value, ok := d.written[string(key)]; ok || d.err != nil {
-		return value, d.err
+	if value, ok := d.written[string(key)]; ok || d.inRange(key) {
+		return value, nil
 	}
 	return d.below.Get(key)
 }
 
-// Scan implements [Reader].
-func (d *Draft) Scan(from, to []byte, fn func(key, value []byte) bool) error {
-	if d.err != nil {
-		return d.err
+func (d *Draft) inRange(key []byte) bool {
+	return slices.ContainsFunc(d.ranges, func(r [2]string) bool { return r[0] <= string(key) && string(key) < r[1] })
+}
+
+// keysFrom returns the written keys from one on, in order. A turn scans between its writes, and a rewind after very many.
+func (d *Draft) keysFrom(from []byte) []string {
+	if len(d.keys)-d.sorted > 16 {
+		slices.Sort(d.keys)
+		d.sorted = len(d.keys)
+	}
+	for ; d.sorted < len(d.keys); d.sorted++ {
+		key := d.keys[d.sorted]
+		i, _ := slices.BinarySearch(d.keys[:d.sorted], key)
+		copy(d.keys[i+1:], d.keys[i:d.sorted])
+		d.keys[i] = key
 	}
 	first, _ := slices.BinarySearch(d.keys, string(from))
-	own := d.keys[first:]
-	more := true
+	return d.keys[first:]
+}
+
+// Scan implements [Reader].
+func (d *Draft) Scan(from, to []byte, fn func(key, value []byte) bool) error {
+	own, more := d.keysFrom(from), true
 	ownBefore := func(limit []byte) {
 		for ; more && len(own) > 0 && own[0] < string(limit); own = own[1:] {
 			if value := d.written[own[0]]; value != nil {
@@ -38,7 +54,7 @@ func (d *Draft) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 	}
 	err := d.below.Scan(from, to, func(key, value []byte) bool {
 		ownBefore(key)
-		if _, replaced := d.written[string(key)]; more && !replaced {
+		if _, replaced := d.written[string(key)]; more && !replaced && !d.inRange(key) {
 			more = fn(key, value)
 		}
 		return more
@@ -51,9 +67,9 @@ func (d *Draft) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 
 // Set implements [Store].
 func (d *Draft) Set(key, value []byte) {
-	d.written[string(key)] = value
-	if i, found := slices.BinarySearch(d.keys, string(key)); !found {
-		d.keys = slices.Insert(d.keys, i, string(key))
+	known, k := len(d.written), string(key)
+	if d.written[k] = value; len(d.written) > known {
+		d.keys = append(d.keys, k)
 	}
 }
 
@@ -61,14 +77,17 @@ func (d *Draft) Set(key, value []byte) {
 func (d *Draft) WriteAhead(key, value []byte) { d.Set(key, value) }
 
 // Delete implements [Store].
-func (d *Draft) Delete(key []byte) { d.written[string(key)] = nil }
+func (d *Draft) Delete(key []byte) { d.Set(key, nil) }
 
 // DeleteRange implements [Store].
 func (d *Draft) DeleteRange(from, to []byte) {
-	d.err = d.Scan(from, to, func(key, _ []byte) bool {
-		d.Delete(key)
-		return true
-	})
+	for _, key := range d.keysFrom(from) {
+		if key >= string(to) {
+			break
+		}
+		d.written[key] = nil
+	}
+	d.ranges = append(d.ranges, [2]string{string(from), string(to)})
 }
 
 // AddSize implements [Store]. Reads never see it.

@@ -197,25 +197,8 @@ func ScanWhole(r Reader, from, to []byte, fn func(row, data []byte, pieces int) 
 	})
 }
 
-// DeleteOrphans deletes pieces of rows whose first piece was never written. A new leader calls it
+// DeleteOrphans deletes the rows that were written ahead of an entry that never came. A new leader calls it
 // before anything else.
 func DeleteOrphans(s Store, partition uint32) error {
-	from, to := TableRange(partition, TableUnfinished)
-	var markers [][]byte
-	err := s.Scan(from, to, func(key, _ []byte) bool {
-		markers = append(markers, append([]byte(nil), key...))
-		return true
-	})
-	if err != nil {
-		return err
-	}
-	for _, marker := range markers {
-		row := binary.BigEndian.AppendUint32(nil, partition)
-		row = append(row, marker[TableHeader:]...)
-		if err := DeleteAll(s, PieceKey(row, 0), PrefixEnd(row)); err != nil {
-			return err
-		}
-		s.Delete(marker)
-	}
-	return nil
+	return DeleteUnfinished(s, TableKey(partition, TableUnfinished, 0))
 }
