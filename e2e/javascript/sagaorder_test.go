@@ -173,11 +173,13 @@ func (o *order) rewind(ctx context.Context, t *testing.T) {
 	must(t, o.api.RewindWith(ctx, o.id, client.RewindOptions{Undone: choice, Guard: redos}))
 }
 
-// redosIn confirms each redo for which a plan asks. The shop passes the keys on, but an SDK does not tell that.
+// redosIn confirms each redo for which a plan asks. The shop passes the keys on, and has no fallbacks, but an SDK tells neither.
 func redosIn(plan *history.Plan) (g *history.Guard) {
 	for _, step := range plan.Steps {
 		if step.Reason == history.ReasonKeyUnread {
 			g = g.With(history.Decision{Choice: history.Redo, Step: step.Name})
+		} else if step.Reason == history.ReasonOvertaken {
+			g = g.With(history.Decision{Choice: history.RunAgain, Step: step.Name})
 		}
 	}
 	return g

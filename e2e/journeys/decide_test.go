@@ -68,10 +68,9 @@ func TestDecide(t *testing.T) {
 	b.copies(`{"item":"lamp","cents":4200}`)
 	for _, step := range []struct{ control, selector, text, picture string }{
 		{label.Name(), "#step", "Rerun from here", "failed-step"},
-		{"Rerun from here…", "#plan", "unless the code asks for it again", "rewind-from"},
-		{"Rewind", "#why", "Let it run again", "unclaimed"},
+		{"Rerun from here…", "#plan", "a later step may have replaced it", "rewind-from"},
 		{"Let it run again…", "#decided", label.Name(), "decide"},
-		{"Decide", "#why", "4690", "decision"},
+		{"Rewind", "#why", "4690", "decision"},
 		{"Keep the result…", "#decided", debit.Name(), "decide-input"},
 		{"Decide", "#status", "Completed", "decided"},
 	} {

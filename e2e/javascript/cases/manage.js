@@ -145,7 +145,8 @@ export const cases = {
     });
     const id = await hub.start("main");
     await hub.ended(id, "FAILED");
-    await hub.client.rewindInstance(id, "repaired");
+    await assert.rejects(hub.client.rewindInstance(id, "repaired"), /--run-again work/); // whenAll declares nothing
+    await control(`rewind/${hub.name}/${id}?run-again=work`);
     assert.deepEqual(await hub.result(id), [2, 2, 1]);
   },
 

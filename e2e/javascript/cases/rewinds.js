@@ -39,9 +39,9 @@ class Order {
   }
 
   // reaches waits for a stage, checks the kinds of steps in the plan and the effects so far, and returns the steps.
-  async reaches(stage, kinds, effects) {
+  async reaches(stage, kinds, effects, refusedFor) {
     const { steps, objections } = await until(() => this.plan().then((plan) => plan?.stage === stage && plan));
-    assert.equal(objections, undefined);
+    assert.deepEqual(objections, refusedFor);
     assert.deepEqual([...new Set(steps.map((step) => `${step.name} ${step.reason}`))], kinds);
     assert.deepEqual(this.effects, effects);
     return steps;
@@ -86,14 +86,12 @@ async function* shipsMany(ctx) {
   yield whenAll(parcels.map((n) => ctx.callActivity("ship", n)));
 }
 
-// A story yields a decision, or none, when its run is to be rewound. All nodes are killed right after that.
+// A story yields its decisions when its run is to be rewound. All nodes are killed right after that.
 const stories = {
   async *"payouts with newGuid() as their reference"(order) {
     await order.fails("pay ann", paysEach((ctx) => ctx.newGuid()));
-    await order.reaches("proposed", ["pay same-key", "pay unclaimed"], ["pay bob", "pay cy"]);
-    yield;
-    await order.reaches("parked", ["pay same-key", "pay unclaimed"], ["pay bob", "pay cy"]);
-    await order.rewind("run-again=pay");
+    await order.reaches("proposed", ["pay overtaken", "pay unclaimed"], ["pay bob", "pay cy"], ["decision"]);
+    yield "run-again=pay";
     const [bob] = await order.reaches("parked", ["pay other-input", "pay unclaimed"], ["pay bob", "pay cy", "pay ann"]);
     const [before, now] = [bob.input, bob.newInput].map((input) => JSON.parse(atob(input)));
     assert.deepEqual([before.to, now.to], ["bob", "bob"]);
@@ -113,9 +111,7 @@ const stories = {
       }
     });
     const refunded = ["pay card", "refund card"];
-    await order.reaches("proposed", ["pay result-kept", "ship same-key", "refund unclaimed"], refunded);
-    yield;
-    await order.reaches("parked", ["ship same-key", "refund unclaimed"], refunded);
+    await order.reaches("proposed", ["pay result-kept", "ship overtaken", "refund unclaimed"], refunded, ["decision"]);
     yield "keep-failure=ship";
     await order.ends("FAILED", refunded);
   },
@@ -144,10 +140,7 @@ const stories = {
       yield* shipsMany(ctx);
       yield audited;
     });
-    yield "run-again=audit";
-    await until(async () => (await order.plan()).steps.every((step) => step.name !== "audit"));
-    await order.reaches("claiming", ["pay same-key", "mail unclaimed"], ["mail sorry"]);
-    await order.rewind("run-again=pay");
+    yield "run-again=audit&run-again=pay";
     await until(async () => (await order.plan()).moreSteps);
     await order.reaches("claiming", ["mail unclaimed", "ship new"], ["mail sorry", "pay card"]);
     yield "ignore=mail";
