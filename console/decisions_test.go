@@ -73,11 +73,10 @@ const payout = "instance?hub=shop&id=a"
 
 func TestDecide(t *testing.T) {
 	withPayouts(t, func(s *site, paid *atomic.Int32) {
-		s.confirm(s.dialog(s.clickOn(payout, "Rewind…"), "unless the code asks for it again"), ">Parked<")
+		s.expect(s.ask("act?"+s.clickOn(payout, "Rewind…"), nil), http.StatusOK, "a later step may have replaced it")
+		early := s.dialog(s.clickOn(payout, "Rewind…", "Go on, even if it acts twice"), `class="danger"`)
+		s.confirm(s.dialog(s.clickOn(payout, "Rewind…", "Let it run again"), "Your decisions"), `"7 euros"`)
 		s.dialog(s.clickOn(payout, "Go on, even if it acts twice", "Take back"), "Choose a decision")
-		s.expect(s.ask(payout, nil), http.StatusOK, "the code has not asked for it again")
-		early := s.dialog(s.clickOn(payout, "Go on, even if it acts twice"), `class="danger"`)
-		s.confirm(s.dialog(s.clickOn(payout, "Let it run again"), "Your decisions"), `"7 euros"`)
 		s.expect(s.ask(payout, nil), http.StatusOK, `"0 euros"`)
 		s.expect(s.ask("act", early), http.StatusConflict, "has changed since") // its reader has not seen the new input
 		s.confirm(s.dialog(s.clickOn(payout, "Keep the result"), "Your decisions"), ">Completed<")

@@ -210,14 +210,14 @@ func (g *guarded) withLocal(held []heldStep) []heldStep {
 	if g.local == nil {
 		return held
 	}
-	return append(slices.Clip(held), heldStep{math.MaxInt32, &kept{Mark: g.local, Held: &holding{}}})
+	return append(slices.Clip(held), heldStep{math.MaxInt32, &kept{Mark: g.local, Held: &holding{Episode: g.r.Episodes}}})
 }
 
 // overtaken is [rewind.Claims.Overtaken].
 func (g *guarded) overtaken(all []heldStep) (map[int32]bool, error) {
 	held := make([]rewind.Held, len(all))
 	for i, h := range all {
-		held[i] = rewind.Held{Mark: h.Mark, ID: h.id}
+		held[i] = rewind.Held{Mark: h.Mark, ID: h.id, Episode: h.Held.Episode}
 	}
 	return g.claims.Overtaken(held, g.choices, func(i int) ([]history.Item, error) {
 		if all[i].Mark == g.local {

@@ -85,7 +85,9 @@ func operate(c *testcluster.Cluster, w http.ResponseWriter, r *http.Request) err
 	case "rewind":
 		guard := &history.Guard{}
 		for choice, steps := range r.URL.Query() {
-			guard = guard.With(history.Decision{Choice: history.Choice(choice), Step: steps[0]})
+			for _, step := range steps {
+				guard = guard.With(history.Decision{Choice: history.Choice(choice), Step: step})
+			}
 		}
 		return api.RewindWith(ctx, id, client.RewindOptions{Guard: guard})
 	case "allow-repeats":

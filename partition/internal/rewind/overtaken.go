@@ -145,20 +145,30 @@ func (p *Past) ActedAfter(d *Decision) bool {
 // Held is a step that the code has asked for after the rewind, and that has not begun.
 type Held struct {
 	*Mark
-	ID int32 // of its decision
+	// ID and Episode are those of its decision.
+	ID      int32
+	Episode int64
 }
 
 // Overtaken returns the IDs of the held steps that need a decision. Besides those that the plan has found, these are the steps
 // after which the code has asked for a new one. Old outcomes and messages come at once, so it may have taken them for slow.
+// A new step is in that danger only if a timer or a message has come while it was held.
 func (c *Claims) Overtaken(held []Held, g *history.Guard, itemsOf func(i int) ([]history.Item, error)) (map[int32]bool, error) {
 	found := make(map[int32]bool)
 	exposed := func(h Held) bool {
 		return (h.Again || h.ID <= c.wokenAt) && h.Step.Kind != history.StepMessage && !h.Has(history.RunAgain, g)
 	}
 	first := slices.IndexFunc(held, exposed)
-	var fresh, woken followers // the new steps, and those of them that have followed the last timer or message
+	var fresh, later followers // the new steps, and those of them in later episodes
+	var together [][]history.Item
 	for i := len(held) - 1; first >= 0 && i >= first; i-- {
 		h := held[i]
+		if i+1 < len(held) && held[i+1].Episode != h.Episode {
+			for _, items := range together {
+				later.add(items)
+			}
+			together = nil
+		}
 		isNew := h.Step.Before == history.WasNotAsked
 		found[h.ID] = h.Again && exposed(h) && (h.overtaken || h.ID <= c.overtaken)
 		if !isNew && fresh.steps == 0 {
@@ -168,13 +178,12 @@ func (c *Claims) Overtaken(held []Held, g *history.Guard, itemsOf func(i int) ([
 		if err != nil {
 			return nil, err
 		}
-		if exposed(h) && (h.Again && fresh.overtake(items) || woken.overtake(items)) {
+		if exposed(h) && (h.Again && fresh.overtake(items) || later.overtake(items)) {
 			found[h.ID] = true
 		}
 		if isNew {
-			if fresh.add(items); h.ID > c.wokenAt {
-				woken.add(items)
-			}
+			fresh.add(items)
+			together = append(together, items)
 		}
 	}
 	return found, nil
