@@ -102,7 +102,7 @@ func TestDecideForMany(t *testing.T) {
 func TestRewindFromAStep(t *testing.T) {
 	withPayouts(t, func(s *site, _ *atomic.Int32) {
 		s.dialog("id=a&action=rewind&from=99", "to go back to")
-		s.dialog(s.clickOn(payout, "price", "Rerun from here…"), "runs again with the same idempotency key")
+		s.dialog(s.clickOn(payout, "price", "Rerun from here…", "Let it run again"), "runs again with the same idempotency key")
 		s.dialog(s.clickOn(payout, "Rewind…", "Rewind from here"), "waits its whole time again")
 		s.confirm(s.dialog(s.clickOn(payout, "timer", "Rerun from here…"), "waits its whole time again"), "before the rewind")
 	})

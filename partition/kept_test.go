@@ -30,7 +30,7 @@ func rewoundCharges(t *testing.T, inputs ...string) (*mapStore, *Record) {
 	apply(t, s, r, Turn{Began: at(0), Episode: history.Episode{Decided: []history.Event{{Body: &history.TaskScheduled{Name: "gate", Retry: policy}}}}})
 	apply(t, s, r, Turn{Began: at(1), Messages: []*InboxMessage{{Event: event(&history.TaskFailed{Failure: failure})}}, Episode: history.Episode{Decided: charges}})
 	apply(t, s, r, Turn{Began: at(2), Messages: results, Episode: history.Episode{Decided: []history.Event{end}}})
-	if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(3)); err != nil {
+	if _, err := Rewind(s, anAddress, r, RewindOptions{Guard: new(history.Guard).With(history.Decision{Choice: history.RunAgain, Step: "gate"})}, at(3)); err != nil {
 		t.Fatal(err)
 	}
 	return s, r

@@ -45,14 +45,14 @@ func failedWith(f *history.Failure) history.Body {
 }
 
 // The invoice has replaced the card, so the card must not be charged just like that.
-func TestRewindWithoutChoicesHoldsAReplacedStep(t *testing.T) {
+func TestRewindWithoutChoicesRunsNoReplacedStep(t *testing.T) {
 	forOldRulesAndPlainSDK(t, func(t *testing.T, u unmarkedRun) {
 		declined := &history.Failure{Message: "declined"}
 		u.turn(&history.TaskFailed{TaskID: 0, Failure: declined}, &history.TaskScheduled{Name: "invoice"})
 		u.turn(&history.TaskCompleted{TaskID: 1}, failedWith(declined))
 		fx, err := Rewind(u.s, anAddress, u.r, RewindOptions{}, at(9))
-		if err != nil || len(fx.Tasks) > 0 || u.r.HeldBack() != 1 {
-			t.Errorf("%d activities run, and %d are held back; %v", len(fx.Tasks), u.r.HeldBack(), err)
+		if !errors.Is(err, history.ErrNotRewindable) || len(fx.Tasks) > 0 {
+			t.Errorf("%d activities run; %v", len(fx.Tasks), err)
 		}
 	})
 }

@@ -91,6 +91,9 @@ func (c *oldCluster) checkStories(batch string) {
 		if want.name == "grace" && batch != Logged {
 			continue
 		}
+		if want.name == "guarded" && c.level > storyLevel { // only release 0.6 has parked it before the charge
+			want.output = "charge:old"
+		}
 		id := id(batch, want.name)
 		check(c.t, client.Raise(c.ctx(), c.Client, id, Approval, ""))
 		if got := c.output(id); got != want.output {

@@ -83,7 +83,8 @@ func (f *filler) addGuardedRewind(batch string) {
 	id := f.story(batch, "guarded")
 	f.reaches(id, history.Failed)
 	f.shop.Declines.Store(false)
-	must(f.client.Rewind(f.ctx, id, "the card works again"))
+	again := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: "step"}}}
+	must(f.client.RewindWith(f.ctx, id, client.RewindOptions{Reason: "the card works again", Guard: again}))
 	f.until(id, func(in client.Instance) bool { return in.Parked != "" })
 }
 

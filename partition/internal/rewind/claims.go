@@ -108,7 +108,7 @@ func (w *Plan) Claims(always bool) *Claims {
 			c.watched, needed = never, true
 		}
 		// When the code has got its news, it may cancel the step again, or ask for a fallback.
-		mayLose := w.hasNews || max(s.last().askedRow, s.last().CanceledRow) >= w.Cut
+		mayLose := w.hasNews && !m.Has(history.RunAgain, w.Guard) || max(s.last().askedRow, s.last().CanceledRow) >= w.Cut
 		needed = needed || m.Again && (mayLose || m.KeepsFailure(w.Guard)) && w.reruns(s)
 	}
 	for _, r := range w.Replies {

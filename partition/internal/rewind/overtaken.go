@@ -120,14 +120,14 @@ func (w *Plan) RefuseOvertaken() error {
 	for _, s := range w.steps {
 		if m := w.marks[s.first()]; !m.dormant && m.NeedsDecision(w.Guard) {
 			if names = names.With(m.Step.Name); len(names) == 1 && m.Step.Before != history.WasUndone {
-				keep = "add --keep-failure " + shell.Join(names) + " if one has; "
+				keep = "add --keep-failure " + shell.Join(names) + " if that is so; "
 			}
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	return NotRewindable(Refuse(history.ObjectionDecision, "%s would run again, but later steps may have replaced it; %sadd --run-again %s only if none has",
+	return NotRewindable(Refuse(history.ObjectionDecision, "%s would run again, but later steps may have replaced it; %sadd --run-again %s only if it is not",
 		names, keep, shell.Join(names[:1])))
 }
 
