@@ -50,8 +50,10 @@ type plan struct {
 	// Anew leads to a new [form], for a person who wants the action a second time. Empty: the dialog does not act.
 	Anew string
 
-	reads bool     // it changes nothing, so every visitor may do it
-	needs api.Need // that of its operation; zero: [api.Operator]
+	reads bool // it changes nothing, so every visitor may do it
+	// forgotten says that no leader remembers the change, so the browser must; see [sentCookie].
+	forgotten bool
+	needs     api.Need // that of its operation; zero: [api.Operator]
 	// do carries the action out, and returns the page that shows its effect.
 	do func() (string, error)
 }
@@ -74,8 +76,10 @@ func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) 
 	posts, replaced := r.Method == http.MethodPost, v.query.Has("old")
 	v.query.Del("old")
 	var found bool
+	var content string
 	if v.form, found = takeForm(v.query); posts {
-		ctx = v.form.once(ctx, v.query)
+		content = v.form.content(v.query)
+		ctx = client.Once(ctx, content, v.form.opened)
 	} else {
 		if len(v.query) == 0 { // the URL of a page that has answered a form
 			redirect(w, "./")
@@ -96,7 +100,10 @@ func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) 
 	dialog := &page{visit: v, template: "act", status: http.StatusOK, Data: p}
 	if posts && !p.Asks && (!p.Posts || v.Get("seen") != "") { // a confirmation goes to the cluster, which records its refusal
 		var to string
-		if to, dialog.status = p.confirm(v); dialog.status == http.StatusSeeOther {
+		if to, dialog.status = p.confirm(v, wasSent(r, content)); p.forgotten && dialog.status < http.StatusBadRequest {
+			noteSent(w, r, content)
+		}
+		if dialog.status == http.StatusSeeOther {
 			redirect(w, to)
 			return nil
 		}
@@ -118,8 +125,11 @@ func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) 
 
 // confirm carries a plan out, if it is still what the person has seen. It returns the page that shows the effect, or else
 // the status of the dialog.
-func (p *plan) confirm(v *visit) (to string, status int) {
+func (p *plan) confirm(v *visit, sent bool) (to string, status int) {
 	switch data := v.data(); {
+	case sent:
+		p.Problem, v.form = "You have sent this form before, so nothing was done this time. To repeat the action, confirm it again.", newForm(time.Now())
+		return "", http.StatusConflict
 	case p.Refusal != "":
 		p.Problem = "Nothing was done this time. If you have sent this form before, go back and look at the effect."
 		return "", http.StatusConflict
@@ -154,26 +164,16 @@ func (p *plan) confirm(v *visit) (to string, status int) {
 }
 
 func makePlan(ctx context.Context, v *visit) (*plan, error) {
-	switch {
-	case v.Get("action") == startAction:
+	if p, err := planForgotten(ctx, v); err != nil {
+		return nil, err
+	} else if p != nil {
+		p.forgotten = true
+		return p, nil
+	}
+	switch action := v.Get("action"); {
+	case action == startAction:
 		return planStart(ctx, v), nil
-	case v.Get("action") == "freeze":
-		return planFreeze(ctx, v), nil
-	case v.Get("action") == "thaw":
-		return planThaw(ctx, v), nil
-	case v.Get("action") == "remove-node":
-		return planRemove(ctx, v)
-	case v.Get("action") == "revoke-certificate":
-		return planRevoke(ctx, v, false), nil
-	case v.Get("action") == "accept-certificate":
-		return planRevoke(ctx, v, true), nil
-	case v.Get("action") == "canary" || v.Get("action") == "end-canary":
-		return planCanary(ctx, v)
-	case v.Get("action") == "withdraw" || v.Get("action") == "readmit" || v.Get("action") == "move-runs":
-		return planWithdrawal(ctx, v), nil
-	case v.Get("action") == "expiry":
-		return planExpiry(ctx, v)
-	case v.Get("action") == queryAction, v.Get("action") == updateAction:
+	case action == queryAction, action == updateAction:
 		return planAsk(ctx, v)
 	case v.query.Has("schedule"):
 		return planSchedule(ctx, v)
@@ -181,20 +181,42 @@ func makePlan(ctx context.Context, v *visit) (*plan, error) {
 		return planQueue(ctx, v)
 	case v.query.Has("limiter"):
 		return planLimiter(ctx, v)
-	case v.query.Has("node"):
-		return planDrain(ctx, v)
 	case v.query.Has("job"):
 		return planStopJob(ctx, v)
-	case v.Get("action") == "dismiss":
-		return planDismiss(ctx, v)
 	case !v.query.Has("id"):
 		return planJob(ctx, v)
-	case v.Get("action") == string(history.RetryNow): // an entity may be held, too
+	case action == string(history.RetryNow): // an entity may be held, too
 		return planRetry(ctx, v)
 	case v.id().IsEntity():
 		return planEntity(ctx, v)
 	}
 	return planInstance(ctx, v)
+}
+
+// planForgotten plans the changes that no leader remembers. For other actions, it returns nil.
+func planForgotten(ctx context.Context, v *visit) (*plan, error) {
+	switch action := v.Get("action"); action {
+	case "freeze":
+		return planFreeze(ctx, v), nil
+	case "thaw":
+		return planThaw(ctx, v), nil
+	case "remove-node":
+		return planRemove(ctx, v)
+	case "revoke-certificate", "accept-certificate":
+		return planRevoke(ctx, v, action == "accept-certificate"), nil
+	case "canary", "end-canary":
+		return planCanary(ctx, v)
+	case "withdraw", "readmit", "move-runs":
+		return planWithdrawal(ctx, v), nil
+	case "expiry":
+		return planExpiry(ctx, v)
+	case "dismiss":
+		return planDismiss(ctx, v)
+	}
+	if v.query.Has("node") {
+		return planDrain(ctx, v)
+	}
+	return nil, nil
 }
 
 // readForm reads the parameters of a request into r.Form.

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -9,12 +8,12 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/client"
 )
 
 // form is one opened dialog. However often it is sent with the same content, and to whichever node, it acts once: its
@@ -60,9 +59,30 @@ func (f form) content(query url.Values) string {
 	return fmt.Sprintf("%x", sum[:16])
 }
 
-// once returns the context for the changes of a form that was sent.
-func (f form) once(ctx context.Context, query url.Values) context.Context {
-	return client.Once(ctx, f.content(query), f.opened)
+// sentCookie has the beginnings of the contents of the last forms that have acted, and that no leader remembers. Their
+// changes set a state, so a second copy would undo what has been set since. A cookie reaches every node behind a proxy.
+const (
+	sentCookie         = "reprise-sent"
+	maxSent, sentBytes = 32, 8
+)
+
+func sentForms(r *http.Request) []string {
+	if c, err := r.Cookie(sentCookie); err == nil {
+		return strings.Split(c.Value, ".")
+	}
+	return nil
+}
+
+func wasSent(r *http.Request, content string) bool {
+	return slices.Contains(sentForms(r), content[:sentBytes])
+}
+
+func noteSent(w http.ResponseWriter, r *http.Request, content string) {
+	all := append(sentForms(r), content[:sentBytes])
+	http.SetCookie(w, &http.Cookie{
+		Name: sentCookie, Value: strings.Join(all[max(len(all)-maxSent, 0):], "."),
+		MaxAge: int(formLife.Seconds()), HttpOnly: true, SameSite: http.SameSiteStrictMode,
+	})
 }
 
 // after returns the form with which a person tries again after an error. Leaders also remember their refusals, so

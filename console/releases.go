@@ -30,7 +30,7 @@ func planCanary(ctx context.Context, v *visit) (*plan, error) {
 	}
 	old := hub.Settings.Canary
 	p := &plan{Verb: "Set the canary", Subject: fleet.CanaryState(old), Back: v.To("releases")}
-	p.Seen = p.Subject // the cluster remembers no request for it, and a reload must not bring a stopped canary back
+	p.Seen = p.Subject // an open dialog must not bring a stopped canary back
 	if v.Get("action") == "end-canary" {
 		p.Verb, p.Consequences = "End the canary", []string{"Each release takes any run that fits it, also open runs of other releases."}
 		p.do = func() (string, error) { return p.Back, v.client.EndCanary(ctx) }
