@@ -16,6 +16,7 @@ import (
 type entities struct {
 	Entities []client.Entity
 	Cursor   string
+	Total    string
 	Stay     time.Duration // of idle ones; 0: forever
 }
 
@@ -27,6 +28,10 @@ func loadEntities(ctx context.Context, v *visit) (_ any, err error) {
 	if err != nil {
 		return l, err
 	}
+	l.Total = total(ctx, "entity", func(ctx context.Context, cursor string) (int64, string, error) {
+		some, next, err := v.client.EntitiesPage(ctx, prefix, cursor, maxCounted/2)
+		return int64(len(some)), next, err
+	})
 	hub, err := v.client.TaskHub(ctx)
 	l.Stay = hub.Settings.Retain.Entities
 	return l, err

@@ -111,15 +111,24 @@ func (v *visit) trimFilter(ctx context.Context) {
 	v.query = query
 }
 
-// Listed counts the rows of a list for which the cluster has no count. next is the cursor of the next page.
-func (v *visit) Listed(rows int, noun, next string) string {
-	switch {
-	case next != "":
-		return count(rows, noun) + " on this page, and more on the next"
-	case v.Get("cursor") != "":
-		return count(rows, noun) + " on this last page"
+// maxCounted is where [total] stops, because a live page counts again and again.
+const maxCounted = 2000
+
+// total counts a list for which the cluster has no count, as far as that is quick. page counts the page at a cursor.
+func total(ctx context.Context, noun string, page func(ctx context.Context, cursor string) (n int64, next string, _ error)) string {
+	ctx, cancel := context.WithTimeout(ctx, countPatience)
+	defer cancel()
+	var sum int64
+	for cursor := ""; sum < maxCounted; {
+		n, next, err := page(ctx, cursor)
+		if err != nil { // the list itself reports errors
+			break
+		}
+		if sum, cursor = sum+n, next; next == "" {
+			return count(sum, noun)
+		}
 	}
-	return count(rows, noun)
+	return "At least " + count(max(sum, 1), noun) // an empty list shows no count
 }
 
 // pastTime reads a time of a filter. A date is in UTC. A time of day is in the zone in which the browser shows

@@ -43,7 +43,7 @@ func TestDismissCountsBeyondThePage(t *testing.T) {
 		}
 		s.must(s.client.SignalEntity(s.t.Context(), "@board@2", "erase", []byte("1")))
 		s.expect(s.ask("entity?hub=shop&id=@board@1", nil), http.StatusOK, "See all 260")
-		s.expect(s.ask("unhandled?hub=shop&id=@board@1", nil), http.StatusOK, "on this page, and more on the next")
+		s.expect(s.ask("unhandled?hub=shop&id=@board@1", nil), http.StatusOK, ">260 items<")
 		s.dialog("action=dismiss&id=@board@1", "And 259 more.")
 		s.dialog("action=dismiss&kind=signal", "Deletes 261 items")
 		s.dialog("action=dismiss&until=0001-01-01T00:00:00Z", "There is nothing to dismiss")

@@ -18,6 +18,7 @@ type timetable struct{ schedule.View }
 type timetables struct {
 	Schedules []timetable
 	Cursor    string
+	Total     string
 }
 
 func loadSchedules(ctx context.Context, v *visit) (any, error) {
@@ -26,6 +27,10 @@ func loadSchedules(ctx context.Context, v *visit) (any, error) {
 	for _, view := range views {
 		l.Schedules = append(l.Schedules, timetable{view})
 	}
+	l.Total = total(ctx, "schedule", func(ctx context.Context, cursor string) (int64, string, error) {
+		some, next, err := v.client.Schedules().Page(ctx, cursor, 0)
+		return int64(len(some)), next, err
+	})
 	return l, err
 }
 

@@ -59,6 +59,7 @@ func TestSearch(t *testing.T) {
 				t.Errorf("%q leads to %q, want %q", text, got, want)
 			}
 		}
+		s.expect(s.ask("entities?hub=shop&prefix=board@", nil), http.StatusOK, ">5 entities<")
 		both := s.ask("search?hub=shop&q=both", nil)
 		s.expect(both, http.StatusOK, ">both</a><td>Orchestration")
 		s.expect(both, http.StatusOK, ">@board@both</a><td>Entity")
@@ -99,6 +100,7 @@ func TestSchedulesSortAcrossPages(t *testing.T) {
 		if got := s.rows("schedules?hub=shop"); !slices.Equal(got, want) {
 			t.Errorf("the pages have %q", got)
 		}
+		s.expect(s.ask("schedules?hub=shop", nil), http.StatusOK, ">120 schedules<")
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 type unhandled struct {
 	Items  []history.Unhandled
 	Cursor string
+	Total  string
 }
 
 // Kinds are the choices of the filter.
@@ -25,6 +26,15 @@ func loadUnhandled(ctx context.Context, v *visit) (any, error) {
 	l := unhandled{Cursor: v.Get("cursor")}
 	for more := err == nil; more; more = err == nil && len(l.Items) == 0 && l.Cursor != "" {
 		l.Items, l.Cursor, err = v.client.UnhandledPage(ctx, filter, l.Cursor)
+	}
+	if len(l.Items) > 0 {
+		l.Total = total(ctx, "item", func(ctx context.Context, cursor string) (n int64, _ string, _ error) {
+			some, next, err := v.client.UnhandledPage(ctx, filter, cursor)
+			for _, u := range some {
+				n += u.Count()
+			}
+			return n, next, err
+		})
 	}
 	return l, err
 }
