@@ -8,7 +8,8 @@ import (
 
 // Nothing in "customer alice has no card" says that "alice" is a name. But among the failures of an activity, a name
 // is in fewer texts than the words around it. So a text is compared without its rarest words first, then without the
-// next rarest, until enough other texts are the same.
+// next rarest, until enough other texts are the same. Causes can differ in a few words, too. But they are few, and each
+// has many failures, while names are many, and each has few.
 
 // anyName stands for the words in which the texts of a group differ.
 const anyName = "<name>"
@@ -17,8 +18,8 @@ const (
 	// fewestNames is how many texts must differ only in some words, before these count as names.
 	fewestNames = 3
 	// The last words of an error usually are its cause, as in "card declined" and "card expired". They count as a name
-	// only in fewestLastNames texts, with at most mostRunsOfLastName failures each on average.
-	fewestLastNames, mostRunsOfLastName = 6, 3
+	// only in so many texts.
+	fewestLastNames = 6
 )
 
 var word = regexp.MustCompile(`"[^"]*"|[^\s:,;=/()\[\]]+`)
@@ -47,14 +48,9 @@ func JoinGroups(sizes map[string]int64) (joined map[string]string) {
 		}
 	}
 	enough := func(s shape, groups []string) bool {
-		if _, joinedBefore := sizes[s.text]; joinedBefore || !s.last {
-			return joinedBefore || len(groups) >= fewestNames
-		}
-		runs := int64(0)
-		for _, g := range groups {
-			runs += sizes[g]
-		}
-		return len(groups) >= fewestLastNames && runs <= mostRunsOfLastName*int64(len(groups))
+		_, joinedBefore := sizes[s.text]
+		many := len(groups) >= fewestLastNames || len(groups) >= fewestNames && !s.last
+		return joinedBefore || many && !slices.ContainsFunc(groups, func(g string) bool { return sizes[g] > int64(len(groups)+1)/2 })
 	}
 	common := make(map[shape]bool)
 	for s, groups := range members {

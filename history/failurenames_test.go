@@ -21,9 +21,9 @@ func TestJoinGroups(t *testing.T) {
 		sizes map[string]int64
 		want  string // empty: all stay apart
 	}{
-		{each(10, "customer % has no card", few), "map[customer <name> has no card:30]"},
+		{each(2, "customer % has no card", few), "map[customer <name> has no card:6]"},
 		{each(1, "mail to %: user % is unknown", many), "map[mail to <name>: user <name> is unknown:6]"},
-		{each(9, `no customer "%"`, few), "map[no customer <name>:27]"},
+		{each(2, `no customer "%"`, few), "map[no customer <name>:6]"},
 		{each(1, "unknown customer %", many), "map[unknown customer <name>:6]"},
 		{each(1, "GET /users/%/card: HTTP 503", many), "map[GET /users/<name>/card: HTTP 503:6]"},
 		{both(each(1, "% has no card", many), each(2, "% has no address", many)), "map[<name> has no address:12 <name> has no card:6]"},
@@ -34,6 +34,10 @@ func TestJoinGroups(t *testing.T) {
 		},
 		{each(4, "customer % has no card", "<name>,bob"), "map[customer <name> has no card:8]"}, // a partition has joined some
 		{each(1, "customer % has no card", "alice,bob"), ""},
+		{each(10, "the gateway reports % for order #", "insufficient funds,fraud,timeout"), ""},
+		{each(10, "the % is not reachable", "bank,database,warehouse"), ""},
+		{each(3, `the bank refuses with the code "%"`, "expired_card,stolen_card,try_again"), ""},
+		{both(each(1, "a % card was refused", "stolen,lost,blocked,frozen,replaced"), each(9, "a % card was refused", "valid")), ""},
 		{each(1, "dial tcp: connection %", "refused,reset,closed"), ""},
 		{each(20, "the card was %", "declined,stolen,blocked,lost,replaced,frozen"), ""},
 		{each(1, "the bank said: HTTP %", "500,502,503,504,402,404,409"), ""},
