@@ -14,7 +14,7 @@ const (
 
 // addOutlier notes a step if it is among the slowest, or among those with the most attempts.
 func (t *Timeline) addOutlier(drawn *bar, state string) {
-	if drawn.kind == Timer || drawn.kind == Event || drawn.kind == Place {
+	if drawn.kind == Timer || drawn.kind == Event || drawn.kind == Update || drawn.kind == Place {
 		return
 	}
 	r := newRow(drawn.step)

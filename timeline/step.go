@@ -38,7 +38,7 @@ func begunBy(body history.Body) (s subject, lasts bool) {
 	case *history.EventRaised:
 		return subject{Event, b.Name, ""}, false
 	case *history.UpdateRequested:
-		return subject{Event, b.Name, ""}, false
+		return subject{Update, b.Name, ""}, false
 	case *history.EventSent:
 		return subject{Event, b.Name, b.Instance}, false
 	case *history.EntityOperationSignaled:

@@ -17,7 +17,8 @@ const (
 	Activity = "activity"
 	Timer    = "timer"
 	Child    = "child"
-	Event    = "event" // also updates, and events that were sent
+	Event    = "event" // also one that was sent
+	Update   = "update"
 	Entity   = "entity"
 	Lock     = "lock"
 	Place    = "place" // the wait to get a place in a queue back

@@ -244,9 +244,9 @@ event aproved untaken | 1-1 waiting
 event paid skipped | 2-2 waiting no number
 event paid done | 0-3 waiting
 event paid untaken | 3-3 waiting
-event add done | 3-4 waiting | 4-6 running
-event add failed | 4-5 waiting | 5-6 failed Declined
-event add open | 5-6 waiting | 6-9 running`)
+update add done | 3-4 waiting | 4-6 running
+update add failed | 4-5 waiting | 5-6 failed Declined
+update add open | 5-6 waiting | 6-9 running`)
 
 	p = started()
 	for i, id := range []string{"a", "b", "c"} {
@@ -256,18 +256,18 @@ event add open | 5-6 waiting | 6-9 running`)
 	b = p.builder(Query{})
 	b.MarkUntaken([]history.Untaken{{Name: "add", Update: true, Arrived: at(1)}}, 2)
 	checkRows(t, b.Finish(at(9), nil).Rows, `
-event add open | 0-1 waiting | 1-9 running
-event add untaken | 2-2 waiting
-event add untaken | 3-3 waiting
+update add open | 0-1 waiting | 1-9 running
+update add untaken | 2-2 waiting
+update add untaken | 3-3 waiting
 event add done | 1-4 waiting
 event add done | 4-5 waiting`)
 
 	b = p.decide(&history.ExecutionCompleted{Status: history.ContinuedAsNew}).builder(Query{})
 	b.MarkCarried([]history.Untaken{{Name: "add"}, {Name: "add", Update: true, More: 1}})
 	checkRows(t, b.Finish(at(9), nil).Rows, `
-event add canceled | 0-5 waiting
-event add untaken | 2-2 waiting
-event add untaken | 3-3 waiting
+update add canceled | 0-5 waiting
+update add untaken | 2-2 waiting
+update add untaken | 3-3 waiting
 event add done | 1-4 waiting
 event add untaken | 5-5 waiting`)
 
