@@ -140,10 +140,9 @@ func TestWaitingSinceStays(t *testing.T) {
 		touch.Handle(o, func(n int) (int, error) { return n, nil })
 		if in == "child" {
 			return goOn.Await(o)
-		} else if in == "parks" { // after a rewind, because the second step may be a fallback
-			_, err := post.Call(o, "down")
-			_, _ = bill.Call(o, "ok")
-			return "", err
+		} else if in == "parks" { // after a rewind, because the second step gets another input
+			_, _ = post.Call(o, "ok")
+			return bill.Call(o, "ok at "+o.Now().String())
 		}
 		order.Start(o, "child")
 		o.Timer(100 * 24 * time.Hour)
@@ -156,7 +155,8 @@ func TestWaitingSinceStays(t *testing.T) {
 		ctx, began := s.t.Context(), time.Now()
 		s.start("a", `""`)
 		s.start("parked", `"parks"`)
-		s.must(s.client.Rewind(ctx, "parked", ""))
+		time.Sleep(time.Second)
+		s.must(s.client.RewindWith(ctx, "parked", client.RewindOptions{Guard: &history.Guard{From: "post"}}))
 		since := func(after string, id history.InstanceID, causes int, from time.Time) {
 			t.Helper()
 			in, err := s.client.Status(ctx, id)
