@@ -52,8 +52,10 @@ func TestLargeRewindGivesWay(t *testing.T) {
 				change := &request{instance: ref("a"), command: c.meanwhile, done: make(chan outcome, 1)}
 				for step(change); len(rewind.done) == 0 || len(change.done) == 0; step() {
 				}
-				n.settle()
-				synctest.Wait()
+				for range 3 { // the rewind gives its memory back, and the next turn gets it
+					n.settle()
+					synctest.Wait()
+				}
 				if err := (<-rewind.done).err; !errors.Is(err, c.want) || (<-change.done).err != nil {
 					t.Errorf("the rewind has ended with %v, want %v", err, c.want)
 				}
