@@ -151,6 +151,7 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 // The plan of a rewind shows what as work to restore by hand, so name the effect: "gift card payment".
 func (s *Saga) OnFailure(o *Orchestration, what string, undo func(o *Orchestration) error) {
 	s.o = o
+	o.h.NoteUndo()
 	s.add(sagaStep{what: what, undo: undo})
 	s.lastAdd = nextMoment()
 }

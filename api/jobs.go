@@ -40,8 +40,6 @@ type JobParams struct {
 	AnyNumber bool `json:"anyNumber,omitempty"`
 	// Expected lets the job change so many orchestrations. If another number matches, it does not start.
 	Expected *int64 `json:"expected,omitempty"`
-	// AllowRepeats accepts that a restart runs all steps again. Each job that restarts needs it.
-	AllowRepeats bool `json:"allowRepeats,omitempty"`
 }
 
 // Need returns what the action needs for a single orchestration.
@@ -50,7 +48,7 @@ func (p JobParams) Need() Need { return NeedOf(p.Action) }
 // JobPreviewParams is the request of [PreviewJob].
 type JobPreviewParams struct {
 	JobParams
-	// MaxPlans is for how many orchestrations, the newest first, the plans of a rewind are summed up. 0: 1000.
+	// MaxPlans is for how many orchestrations, the newest first, the plans are summed up. 0: 1000.
 	MaxPlans int64 `json:"maxPlans,omitempty"`
 }
 
@@ -69,7 +67,7 @@ type JobPreview struct {
 	// Skipped counts those of them that the job would leave alone: let-fail those that are not parked for a panic, and
 	// a purge those with steps to check, and a rewind those without its step, as far as their plans were read.
 	Skipped int64 `json:"skipped,omitempty"`
-	// Rewinds is set for a rewind.
+	// Rewinds is set for a rewind, a restart or a fork.
 	Rewinds *RewindSummary `json:"rewinds,omitempty"`
 }
 
@@ -129,7 +127,7 @@ type Job struct {
 	Failed  int64 `json:"failed"`
 	// Failures describes the first of those that Failed.
 	Failures []string `json:"failures,omitempty"`
-	// Plans say why the first rewinds were refused. Each has its objections, and the first steps that need a decision.
+	// Plans say why the first rewinds, restarts or forks were refused. Each has its objections, and the first steps that need a decision.
 	Plans map[history.InstanceID]*history.Plan `json:"plans,omitempty"`
 	// Error is why the job ended early.
 	Error string `json:"error,omitempty"`

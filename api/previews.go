@@ -10,11 +10,7 @@ import (
 var (
 	PreviewChange = declare[PreviewParams, history.Preview](Operation{
 		Name: "PreviewChange", Need: Reader, Slow: true,
-		Summary: "Says what an action would do to an orchestration now; for a rewind, with the plan of each step.",
-	})
-	PreviewFork = declare[ForkParams, history.Preview](Operation{
-		Name: "PreviewFork", Need: Reader, Slow: true,
-		Summary: "Says what a fork would do with each step.",
+		Summary: "Says what an action would do to an orchestration now; for a rewind, a restart or a fork, with the plan of each step.",
 	})
 	PreviewRetry = declare[TaskParams, history.Preview](Operation{
 		Name: "PreviewRetry", Need: Reader,
@@ -35,13 +31,14 @@ type PreviewParams struct {
 	// ID is that of an orchestration. For purge and let-fail, it may be @name@key for an entity.
 	ID history.InstanceID `json:"instanceId" or:"entityId"`
 	history.Change
-	// NewID is the ID that a restart would give the new instance.
+	// NewID is the ID that a restart or a fork would give the new instance.
 	NewID history.InstanceID `json:"newInstanceId,omitempty"`
 }
 
 // Refusals is the answer of [GetRefusals]. A preview may refuse more.
 type Refusals struct {
-	// ByAction has a sentence for each action that is not possible. A restart means one under the same ID.
+	// ByAction has a sentence for each action that is not possible. A restart means one under the same ID, and a
+	// rewind one without a point.
 	ByAction map[history.Action]string `json:"refusals"`
 }
 

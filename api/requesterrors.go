@@ -48,6 +48,8 @@ var (
 	ErrStepsToCheck = Errorf(CodeRefused, "the instance has steps to check")
 	// ErrNotRewindable: the instance has not failed, or cannot repeat what it did. Nothing was done.
 	ErrNotRewindable = history.ErrNotRewindable
+	// ErrNotRestarted: a restart would repeat steps, and that is not allowed. Nothing was done.
+	ErrNotRestarted = Errorf(CodeRefused, "the restart is refused")
 	// ErrNotForkable: a new instance cannot begin with that part of the history. Nothing was done.
 	ErrNotForkable = history.ErrNotForkable
 	// ErrReplaced: the request is for a run of the instance that a later start has replaced.

@@ -101,6 +101,8 @@ type ForkRequest struct {
 	QueueAge history.QueueAge `msgpack:",omitempty"`
 	Writer   uint64           `msgpack:",omitempty"`
 	Home     string           `msgpack:",omitempty"`
+	// Releases have worked for the other instance, and so have made the results that the fork gets.
+	Releases []string `msgpack:",omitempty"`
 	// Scheduled is nil unless the fork belongs to a schedule.
 	Scheduled *contract.Scheduled `msgpack:",omitempty"`
 }

@@ -1,6 +1,11 @@
 package api
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // The operations that change the course of one orchestration. Each returns when its change is committed.
 // [PreviewChange] and [PreviewFork] are their dry runs.
@@ -88,7 +93,7 @@ type RewindParams struct {
 // RestartParams is the request of [Restart]. The answer has the ID of the new instance.
 type RestartParams struct {
 	ID history.InstanceID `json:"instanceId"`
-	// AllowRepeats accepts that all steps run again, also those that have had their effect. Each restart needs it.
+	// AllowRepeats accepts that steps run again which may have acted. Without it, such a step refuses the restart.
 	AllowRepeats bool `json:"allowRepeats,omitempty"`
 	// NewID is the ID of the new instance. Without it or RandomID, the new instance replaces the old one.
 	NewID history.InstanceID `json:"newInstanceId,omitempty"`
@@ -101,11 +106,13 @@ type ForkParams struct {
 	// ID is that of the original, which stays as it is.
 	ID history.InstanceID `json:"instanceId"`
 	// Event is the position of the last event that the fork may have from the original. The first one is 1.
-	Event int64 `json:"event"`
+	Event int64 `json:"event,omitempty"`
+	// Guard names the first step that runs again, instead of an event. It may also confirm the redo of undone steps.
+	Guard *history.Guard `json:"guard,omitempty"`
 	// NewID is the ID of the fork. Empty: the node chooses one.
 	NewID history.InstanceID `json:"newInstanceId,omitempty"`
-	// Undone says what happens to steps that a saga has undone after the event: redo, keep or the empty text. Each fork
-	// needs "+repeats" behind that, because it may repeat or undo the steps of its original.
+	// Undone says what happens to steps that a saga has undone after the event: redo, keep or the empty text. Append
+	// "+repeats" to accept that the fork may repeat or undo steps of its original.
 	Undone history.Undone `json:"undone,omitempty"`
 }
 
@@ -128,4 +135,16 @@ type PurgeParams struct {
 type Purged struct {
 	// Count is how many instances were deleted.
 	Count int64 `json:"purged"`
+}
+
+// Change returns the fork as a change. It is not valid with both an event and a step.
+func (p ForkParams) Change() (history.Change, error) {
+	c := history.Change{Action: history.Fork, Undone: p.Undone, Guard: p.Guard.With()}
+	if c.HasPoint() && p.Event != 0 {
+		return c, fmt.Errorf("%w: a fork begins at an event or at a step; give one", ErrInvalid)
+	}
+	if !c.HasPoint() {
+		c.Guard.From, c.Guard.Pick = strconv.FormatInt(p.Event, 10), history.PickEvent
+	}
+	return c, nil
 }

@@ -14,8 +14,14 @@ type Forked = api.Forked
 type ForkOptions struct {
 	ID history.InstanceID // of the fork; empty: a random one
 	// Undone says what happens to steps that a saga has undone after the event. To redo them, the fork begins before
-	// the first of their results. Each fork needs [history.Undone.AllowRepeats].
+	// the first of their results.
 	Undone history.Undone
+	// Guard names the first step that runs again. The event must then be 0.
+	Guard *history.Guard
+}
+
+func (o ForkOptions) params(id history.InstanceID, event int) api.ForkParams {
+	return api.ForkParams{ID: id, Event: int64(event), NewID: o.ID, Undone: o.Undone, Guard: o.Guard}
 }
 
 // ForkWith starts a new orchestration that begins with the history of another one, up to the event with the
@@ -23,9 +29,9 @@ type ForkOptions struct {
 // event has. It returns when that is committed.
 //
 // The effects are real: activities, timers and sub-orchestrations for which the other orchestration waited
-// there start again, and the fork may undo steps of the other one. To accept that, set [ForkOptions].Undone to
-// history.Undone("").AllowRepeats(). [Client.PreviewFork] shows the plan, and needs only the role read. The other
-// orchestration stays as it is, and may still run.
+// there start again. The fork is refused if it may repeat or undo a step of the other one, or if that has not ended. To
+// accept that, set [ForkOptions].Undone to history.Undone("").AllowRepeats(). [Client.PreviewFork] shows the plan, and
+// needs only the role read. The other orchestration stays as it is.
 //
 // A fork begins between two steps of the code. If the event is within a step, the fork begins before that,
 // and [Forked].Event says where. The error is [ErrExists] if the ID of the fork is in use, [ErrRefused] without that
@@ -39,11 +45,11 @@ type ForkOptions struct {
 //     children, so events that the fork sends to them arrive there.
 //   - If steps use an idempotency key of your own, such as an order number, services cannot tell the two apart. The
 //     two then share all such steps, wherever the fork begins.
-//   - The fork has the version of the original, and empty streams. It runs even if the original was suspended.
+//   - The fork has the version of the original, lists its releases, and has empty streams. It runs even if the original was suspended.
 //   - The codec must still decode the old history, but it may write with a new key.
 //   - The fork follows the clock of its own partition. If clocks were wrong, o.Now may jump back.
 //   - A rewind of the fork goes back no further than to where the fork began.
 //   - Only the current execution can be forked, and the copied history can have at most 32 MiB as stored.
 func (c *Client) ForkWith(ctx context.Context, id history.InstanceID, event int, o ForkOptions) (Forked, error) {
-	return Do(ctx, c, api.Fork, api.ForkParams{ID: id, Event: int64(event), NewID: o.ID, Undone: o.Undone})
+	return Do(ctx, c, api.Fork, o.params(id, event))
 }

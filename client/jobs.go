@@ -17,8 +17,8 @@ type Job = api.Job
 // JobOption configures [Client.StartJob].
 type JobOption func(*api.JobParams)
 
-// RepeatAllSteps is [AllowRepeats] for a job. Each job with [history.Restart] needs it.
-func RepeatAllSteps() JobOption { return func(p *api.JobParams) { p.AllowRepeats = true } }
+// RepeatAllSteps is [AllowRepeats] for a job. Without it, a run counts as failed if its restart would repeat a step.
+func RepeatAllSteps() JobOption { return func(p *api.JobParams) { p.Undone = p.Undone.AllowRepeats() } }
 
 // AnyNumber lets a job change any number of orchestrations. Without it, more than 100 are refused.
 func AnyNumber() JobOption { return func(p *api.JobParams) { p.AnyNumber = true } }

@@ -25,7 +25,11 @@ func (c *Client) Preview(ctx context.Context, id history.InstanceID, change Chan
 
 // PreviewFork is like [Client.Preview] for [Client.ForkWith].
 func (c *Client) PreviewFork(ctx context.Context, id history.InstanceID, event int, o ForkOptions) (history.Preview, error) {
-	return Do(ctx, c, api.PreviewFork, api.ForkParams{ID: id, Event: int64(event), NewID: o.ID, Undone: o.Undone})
+	change, err := o.params(id, event).Change()
+	if err != nil {
+		return history.Preview{}, err
+	}
+	return Do(ctx, c, api.PreviewChange, api.PreviewParams{ID: id, Change: change, NewID: o.ID})
 }
 
 // PreviewRetry is like [Client.Preview] for [Client.RetryNow].

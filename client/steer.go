@@ -40,7 +40,7 @@ func (c *Client) Resume(ctx context.Context, id history.InstanceID, reason strin
 // RestartOption configures [Client.Restart].
 type RestartOption func(*api.RestartParams)
 
-// AllowRepeats accepts that a restart repeats all steps, also those that have had their effect. Each restart needs it.
+// AllowRepeats accepts that a restart repeats steps that may have had their effect.
 func AllowRepeats() RestartOption { return func(p *api.RestartParams) { p.AllowRepeats = true } }
 
 // AsNew restarts an instance under another ID, and leaves the old one as it is, live or ended. An
@@ -53,7 +53,8 @@ func AsNew(id history.InstanceID) RestartOption {
 // a parent. It returns the ID of the new instance when the start is committed. If the instance has
 // continued as new, the input is that of its last execution.
 //
-// All steps run again, with new idempotency keys, so the error is [ErrRefused] without [AllowRepeats].
+// All steps run again, with new idempotency keys. If one may have acted, also in a child, or if the instance has not
+// ended, the error is [ErrRefused] without [AllowRepeats]. [Client.Preview] shows the plan.
 //
 // The new instance replaces the old one, whose result is deleted. So is its history, unless it has
 // steps to check. [AsNew] keeps the old one. The new instance gets none of its messages: send them again,

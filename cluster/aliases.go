@@ -13,11 +13,10 @@ type (
 	News           = manage.News
 	EntitiesQuery  = manage.EntitiesQuery
 	EntitiesList   = manage.EntitiesList
-	ForkRequest    = manage.ForkRequest
 	InstancesQuery = manage.InstancesQuery
 	InstancesList  = manage.InstancesList
 	CountQuery     = manage.CountQuery
-	RestartRequest = manage.RestartRequest
+	AnewRequest    = manage.AnewRequest
 )
 
 // Their errors.

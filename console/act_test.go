@@ -36,7 +36,7 @@ func TestDialogOfAJobSparesLaterRuns(t *testing.T) {
 func TestDialogOfAJobSaysWhatIsLost(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.start("a", `"parent"`)
-		s.dialog("status=failed&action=restart", "results and histories are deleted")
+		s.dialog("status=failed&action=restart", "histories stay readable")
 		s.dialog("status=failed&action=purge&recursive=yes", "The number leaves out")
 	})
 }

@@ -29,7 +29,7 @@ func (p *plan) showRewinds(v *visit, job api.JobPreview, change history.Change) 
 	t.Urgent = n.Objections[history.ObjectionDecision] > 0
 	for _, g := range n.Steps {
 		r := planRow{PlannedStep: g.Step(), Count: g.Count, In: &link{string(g.Example), v.Of(g.Example)}, parked: n.Parked}
-		if mayBePoint(g.Kind) && !change.OnlyDecides(job.Filter) && g.Name != change.Guard.From {
+		if mayBePoint(g.Kind) && change.Action != history.Restart && !change.OnlyDecides(job.Filter) && g.Name != change.Guard.From {
 			r.From = v.withPoint(g.Name, "")
 		}
 		t.add(r)
@@ -42,12 +42,12 @@ func (p *plan) showRewinds(v *visit, job api.JobPreview, change history.Change) 
 		p.askForDecision()
 		return
 	}
-	if !change.HasPoint() {
+	if change.Action == history.Rewind && !change.HasPoint() {
 		p.Variant = &link{"Rewind from a step, whatever their status", v.With(askPoint, "yes")}
 	}
 	p.offerPoints(v, change, slices.Collect(maps.Keys(n.Objections)))
-	if choice := change.Undone.Choice(); choice != "" && bulkview.MayHaveUndone(job) {
-		p.Verb, p.Danger = undoneVerb(choice), true
+	if change.Undone.Choice() != "" && bulkview.MayHaveUndone(job) {
+		p.Verb, p.Danger = undoneVerb(change), true
 	}
 	for _, w := range bulkview.OtherRewinds(job, change) {
 		p.offer(wayButton(change, w.Change), v.withRewind(w.Change), w.Text()+".")

@@ -84,7 +84,7 @@ var pointTexts = map[history.Pick]string{
 func (v *visit) decided(unused []history.Decision) (all []decided) {
 	g := v.rewindGuard()
 	if g.From != "" {
-		all = append(all, decided{Step: fmt.Sprintf(pointTexts[g.Pick], g.From), link: link{"Rewind from here", v.withPoint("", "")}})
+		all = append(all, decided{Step: fmt.Sprintf(pointTexts[g.Pick], g.From), link: link{verb(history.Action(v.Get("action"))) + " from here", v.withPoint("", "")}})
 	}
 	if g.WithParents {
 		all = append(all, decided{Step: "The runs above it", link: link{"Rewind them, too", v.With(rewindways.WithParents, "")}})

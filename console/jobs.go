@@ -45,7 +45,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 	}
 	p, change := planChange(v, "all that match", v.Select("instances", filter))
 	fitting, err := change.Fitting(filter)
-	if err != nil && change.Action == history.Rewind && !change.HasPoint() && change.Validate() == nil { // none of them has a failure
+	if err != nil && (change.Action == history.Rewind || change.Action == history.Fork) && !change.HasPoint() && change.Validate() == nil {
 		p.askForPoint(v)
 	}
 	if p.Asks {
@@ -64,7 +64,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		v.query.Set("completed-before", iso(fitting.Completed.To))
 	}
 	job, err := client.Do(ctx, v.client, api.PreviewJob, api.JobPreviewParams{
-		JobParams: api.JobParams{Filter: fitting, Change: change, AnyNumber: true, AllowRepeats: true},
+		JobParams: api.JobParams{Filter: fitting, Change: change, AnyNumber: true},
 	})
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		p.Refusal = sentence(bulkview.NothingFits(ctx, v.client, fitting))
 	}
 	p.do = func() (string, error) {
-		_, _, err := v.client.StartJob(ctx, fitting, change, client.Exactly(int(n)), client.RepeatAllSteps()) // the dialog has said so
+		_, _, err := v.client.StartJob(ctx, fitting, change, client.Exactly(int(n)))
 		return v.To("jobs"), err
 	}
 	return p, nil

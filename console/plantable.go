@@ -71,6 +71,9 @@ func (t *planTable) add(r planRow) {
 	t.Rows = append(t.Rows, r)
 }
 
+// Verb names the action of the table's links.
+func (t *planTable) Verb() string { return verb(history.Action(t.dialog.Get("action"))) }
+
 // PlanText says what becomes of the step.
 func (r planRow) PlanText() string { return rewindways.StepText(r.PlannedStep, r.parked) }
 

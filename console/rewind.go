@@ -71,8 +71,8 @@ func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) 
 	if above := rewindways.Above(found); above != nil {
 		p.offer("Open the run above", v.Of(above.Instance), rewindways.AboveText(above)+".")
 	}
-	if choice := change.Undone.Choice(); choice != "" && len(p.Undone) > 0 {
-		p.Verb, p.Danger = undoneVerb(choice), true
+	if change.Undone.Choice() != "" && len(p.Undone) > 0 {
+		p.Verb, p.Danger = undoneVerb(change), true
 	}
 	try := func(c history.Change) (history.Preview, error) { return v.client.Preview(ctx, v.id(), c) }
 	ways, err := rewindways.Way{Run: v.id(), Change: change}.Others(p.Preview, try)
@@ -93,7 +93,7 @@ func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) 
 
 // wayButton names what a rewind adds to the given one.
 func wayButton(given, c history.Change) string {
-	text := "Rewind"
+	text := verb(given.Action)
 	adds := func(choice history.Choice) bool {
 		return slices.ContainsFunc(c.Guard.Decisions, func(d history.Decision) bool { return d.Choice == choice && !given.Guard.Has(choice, d.Step) })
 	}
@@ -118,8 +118,8 @@ func wayButton(given, c history.Change) string {
 	return text
 }
 
-func undoneVerb(choice history.Undone) string {
-	return fmt.Sprintf("Rewind and %s undone steps", choice)
+func undoneVerb(c history.Change) string {
+	return fmt.Sprintf("%s and %s undone steps", verb(c.Action), c.Undone.Choice())
 }
 
 // fingerprint changes if a run parks at other steps or inputs than those about which a person has decided.

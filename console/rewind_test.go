@@ -52,3 +52,18 @@ func TestBulkRewindOffersRepeats(t *testing.T) {
 		s.confirm(s.dialog("action=rewind&status=failed&undone=redo%2Brepeats", "Repeats are allowed"), "1 done")
 	})
 }
+
+func TestRestartAndForkHaveTheDialogOfARewind(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.start("a", `"unknown"`)
+		for _, text := range []string{`id="refusal"`, "would act again", "Restart and allow repeats"} {
+			s.dialog("id=a&action=restart", text)
+		}
+		s.namesNoFlag("act?hub=shop&id=a&action=restart")
+		s.dialog("id=a&action=fork", "Fork from here")
+		s.dialog("status=failed&action=fork", `name="from"`)
+		s.dialog("status=completed&action=rewind", `name="from"`)
+		s.expect(s.ask("act?hub=shop&id=a&action=rewind&from=1&from-last=x", nil), http.StatusBadRequest, "two points")
+		s.confirm(s.dialog("id=a&action=restart&undone=%2Brepeats", "Repeats are allowed"), "Failed")
+	})
+}

@@ -55,7 +55,8 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 		if change.NewIDs = variant("new-id", "Use a new ID, and keep the old run", "Use the same ID"); change.NewIDs {
 			p.Verb += " under a new ID"
 		}
-	case action.Undone:
+	}
+	if action.Rewinds {
 		p.readRewind(v, &change)
 	}
 	return p, change
@@ -80,7 +81,7 @@ func planInstance(ctx context.Context, v *visit) (*plan, error) {
 	}
 	p.do = func() (string, error) { return carryOut(ctx, v, change) }
 	p.Preview, err = v.client.Preview(ctx, in.ID, change)
-	if err == nil && change.Action == history.Rewind {
+	if err == nil && actions.Of(change.Action).Rewinds {
 		p.showRewind(ctx, v, change)
 	}
 	return p, err
@@ -109,7 +110,11 @@ func carryOut(ctx context.Context, v *visit, change history.Change) (to string, 
 	case history.Rewind:
 		err = c.RewindWith(ctx, id, client.RewindOptions{Reason: change.Reason, Undone: change.Undone, Guard: change.Guard})
 	case history.Restart:
-		id, err = c.Restart(ctx, id, append(only(change.NewIDs, client.AsNew("")), client.AllowRepeats())...)
+		id, err = c.Restart(ctx, id, append(only(change.NewIDs, client.AsNew("")), only(change.Undone.AllowsRepeats(), client.AllowRepeats())...)...)
+	case history.Fork:
+		var fork client.Forked
+		fork, err = c.ForkWith(ctx, id, 0, client.ForkOptions{Undone: change.Undone, Guard: change.Guard})
+		id = fork.ID
 	case history.Purge:
 		_, err = c.Purge(ctx, id, only(change.Recursive, client.WithChildren())...)
 		return v.To("instances"), err

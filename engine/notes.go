@@ -43,6 +43,7 @@ type notes struct {
 	earlierReads int
 	unnotedRead  int64            // see [Rules.takeClockRead]
 	acted        bool             // a step or a message was decided
+	hasUndo      bool             // a saga has got a function
 	inSaga       bool             // a saga has begun a step
 	queueAge     history.QueueAge // of the child that is being started
 	once         bool             // likewise
@@ -102,6 +103,9 @@ func (h *Handle) Do(start func()) *SagaStep {
 	h.x.with(purpose{does: step, undoes: h.x.current.purpose.undoes, branch: h.Branch(), item: h.x.current.purpose.item}, start)
 	return step
 }
+
+// NoteUndo is called when a saga gets a function that undoes something.
+func (h *Handle) NoteUndo() { h.x.notes.hasUndo = true }
 
 // Undoing is one run of a saga's undo steps.
 type Undoing struct {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
@@ -63,6 +64,8 @@ func (x *Execution) Query(name string, input history.Payload) (history.Payload, 
 		return nil, nil, ErrNotStarted
 	case name == history.NotesQuery:
 		return x.missingNotes()
+	case name == history.SagaQuery:
+		return strconv.AppendBool(nil, x.notes.inSaga || x.notes.hasUndo), nil, nil
 	}
 	answer := x.queries[name]
 	if answer == nil && name == history.StackQuery {

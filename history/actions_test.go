@@ -29,6 +29,9 @@ func TestEachActionHasARow(t *testing.T) {
 		if row.Outcome {
 			c.Data = JSONPayload("1")
 		}
+		if c.Action == Fork {
+			c.Guard = &Guard{From: "pay"}
+		}
 		var f Filter
 		if row.Activities {
 			f.WaitsFor = "activity:charge"

@@ -2,8 +2,11 @@ package history
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprise-run/reprise/internal/actions"
@@ -11,7 +14,7 @@ import (
 
 // Change is what a job does to each orchestration that fits a [Filter].
 type Change struct {
-	// Action is cancel, terminate, raise, suspend, resume, rewind, restart, purge, let-fail, retry or resolve.
+	// Action is cancel, terminate, raise, suspend, resume, rewind, restart, fork, purge, let-fail, retry or resolve.
 	Action Action `json:"action"`
 	Reason string `json:"reason,omitempty"`
 	// Recursive changes the sub-orchestrations, too. [Purge] needs it for that. It is the default for
@@ -24,9 +27,10 @@ type Change struct {
 	Data  JSONPayload `json:"data,omitzero"`
 	// NewIDs starts the orchestrations again under new IDs. It is for [Restart].
 	NewIDs bool `json:"newIds,omitempty"`
-	// Undone says what happens to steps that a saga has undone. It is for [Rewind].
+	// Undone says what happens to steps that a saga has undone. It is for [Rewind] and [Fork]. For these and for
+	// [Restart], it also says whether work may be repeated; see [Undone.AllowRepeats].
 	Undone Undone `json:"undone,omitempty" msgpack:",omitempty"`
-	// Guard has the operator's choices for a [Rewind]; nil: there are none.
+	// Guard has the operator's choices for a [Rewind], or the point of a [Fork]; nil: there are none.
 	Guard *Guard `json:"guard,omitempty" msgpack:",omitempty"`
 	// Activity is the name for [RetryNow] and [Resolve]. The node takes it from the filter of the job.
 	Activity string `json:"activity,omitempty" msgpack:",omitempty"`
@@ -45,6 +49,7 @@ const (
 	Resume    Action = "resume"
 	Rewind    Action = "rewind"
 	Restart   Action = "restart"
+	Fork      Action = "fork"
 	Purge     Action = "purge"
 	LetFail   Action = "let-fail"
 	// In a job, these two are for the activities that have failed, and wait for their next attempt or a repair.
@@ -103,12 +108,31 @@ func (c Change) Validate() error {
 		return fmt.Errorf("%s cannot both change the sub-orchestrations and leave them out", c.Action)
 	case !uses.NewIDs && c.NewIDs:
 		return fmt.Errorf("%s takes no new IDs", c.Action)
-	case !uses.Undone && c.Undone != "":
+	case !uses.Rewinds && c.Undone != "", c.Action == Restart && c.Undone.Choice() != "":
 		return fmt.Errorf("%s takes no choice for undone steps", c.Action)
-	case c.Action != Rewind && c.Guard != nil:
+	case c.Action == Fork:
+		return cmp.Or(c.Undone.Validate(), validateFork(c.Guard.With()), ValidateReason(c.Reason))
+	case c.Action != Rewind && c.Guard != nil && !(c.Action == Restart && reflect.ValueOf(*c.Guard).IsZero()):
 		return fmt.Errorf("%s takes no decisions for steps", c.Action)
 	}
 	return cmp.Or(c.Undone.Validate(), c.Guard.Validate(), ValidateReason(c.Reason))
+}
+
+// PickEvent is only for the [Fork] of one orchestration: [Guard].From is the position of its last event, from 1.
+const PickEvent Pick = "event"
+
+// validateFork checks a copy of a fork's guard.
+func validateFork(g *Guard) error {
+	if g.WithParents || slices.ContainsFunc(g.Decisions, func(d Decision) bool { return d.Choice != Redo }) {
+		return fmt.Errorf("a fork runs all later steps again, so it takes only a point, and %s for undone steps", Redo)
+	}
+	if g.Pick == PickEvent {
+		if n, err := strconv.Atoi(g.From); err != nil || n < 1 {
+			return fmt.Errorf("there is no event %s; the first one is 1", Shorten(g.From, 100))
+		}
+		g.Pick = ""
+	}
+	return g.Validate()
 }
 
 // Fitting returns the filter with only those statuses that the change can change. It fails if none is left,
@@ -125,7 +149,10 @@ func (c Change) Fitting(f Filter) (Filter, error) {
 	if w, _ := ParseWait(f.WaitsFor); action.Activities && w.Kind != WaitsForActivity {
 		return f, fmt.Errorf("%s needs the filter --waits-for activity:NAME", c.Action)
 	}
-	if c.Action == Restart && f.Parent == "" { // the restart of a parent repeats its children
+	if c.Action == Fork && (!c.HasPoint() || c.Guard.Pick == PickEvent) {
+		return f, errors.New("name the step at which the forks begin")
+	}
+	if (c.Action == Restart || c.Action == Fork) && f.Parent == "" { // a parent repeats its children
 		f.TopLevel = true
 	}
 	if c.NewIDs { // the old orchestration stays as it is

@@ -34,6 +34,8 @@ func TestInvalidChanges(t *testing.T) {
 	for _, c := range []Change{
 		{}, {Action: "delete"}, {Action: Raise}, {Action: Cancel, Event: "go"}, {Action: Suspend, Data: JSONPayload("1")},
 		{Action: Cancel, Recursive: true}, {Action: Cancel, WithoutChildren: true}, {Action: Terminate, Recursive: true, WithoutChildren: true}, {Action: Purge, NewIDs: true},
+		{Action: Restart, Undone: RedoUndone}, {Action: Restart, Guard: &Guard{From: "pay"}}, {Action: Rewind, Guard: &Guard{From: "3", Pick: PickEvent}},
+		{Action: Fork, Guard: &Guard{From: "0", Pick: PickEvent}}, {Action: Fork, Guard: &Guard{From: "pay", Decisions: []Decision{{Ignore, "mail"}}}},
 	} {
 		if err := c.Validate(); err == nil {
 			t.Errorf("%+v is valid", c)

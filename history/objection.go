@@ -30,15 +30,8 @@ const (
 	ObjectionImpossible Objection = "impossible"
 )
 
-// Package rewind has these names for some of them.
-const (
-	ObjectionTooLarge    = ObjectionImpossible
-	ObjectionKeepOnly    = ObjectionUndone
-	ObjectionAtMostOnce  = ObjectionRepeats
-	ObjectionUnanswered  = ObjectionRepeats
-	ObjectionCanceled    = ObjectionRepeats
-	ObjectionInterrupted = ObjectionRepeats
-)
+// ObjectionKeepOnly is [ObjectionUndone] for steps that cannot be redone.
+const ObjectionKeepOnly = ObjectionUndone
 
 // olderObjections are the codes of release 0.6. Its leaders send them, and its jobs have stored them.
 var olderObjections = map[Objection]Objection{

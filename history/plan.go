@@ -2,10 +2,10 @@ package history
 
 import "github.com/reprise-run/reprise/internal/pack"
 
-// Plan says what a rewind or a fork does with each step. For a run that still claims its steps after a rewind,
+// Plan says what a rewind, a restart or a fork does with each step. For a run that still claims its steps after a rewind,
 // it has the steps that are not settled. All its codes are stable; later releases may add more.
 type Plan struct {
-	// Guarded is set for a rewind, and not for a fork.
+	// Guarded is set for a rewind, and not for a restart or a fork.
 	Guarded bool      `json:"guarded"`
 	Stage   PlanStage `json:"stage"`
 	// Point says to where the run goes back. From is the number of that step or wait, if there is one.
@@ -51,6 +51,7 @@ const (
 	PointEnded       PlanPoint = "ended"       // to a cancellation or a termination
 	PointChosen      PlanPoint = "chosen"      // to where the operator has said
 	PointInterrupted PlanPoint = "interrupted" // to where an earlier rewind was cut off
+	PointBeginning   PlanPoint = "beginning"   // of a restart
 	PointMissing     PlanPoint = "missing"     // nowhere: it has no step that [Guard].From names, or no failure
 )
 
@@ -154,7 +155,7 @@ const (
 // The reasons for [FateRun].
 const (
 	ReasonSameKey    StepReason = "same-key"
-	ReasonNewKey     StepReason = "new-key" // in a redo or a fork
+	ReasonNewKey     StepReason = "new-key" // in a redo, a restart or a fork
 	ReasonSentAgain  StepReason = "sent-again"
 	ReasonRewound    StepReason = "rewound" // a child
 	ReasonWaitsAgain StepReason = "waits-again"
@@ -175,6 +176,7 @@ const (
 	ReasonUnanswered StepReason = "unanswered"   // the entity may still carry it out
 	ReasonChildGone  StepReason = "child-gone"   // it would start from the beginning
 	ReasonTakenID    StepReason = "taken-id"     // it would get the outcome of another run
+	ReasonActed      StepReason = "acted"        // a restart or a fork would run it again, although it may have acted
 	ReasonKeyUnread  StepReason = "key-unread"   // its service may take a redo for a duplicate
 	ReasonMessage    StepReason = "message"      // it may be an answer to the old result of a step that is redone
 )

@@ -77,6 +77,7 @@ var reasonTexts = map[StepReason]string{
 	ReasonUnclaimed:  "needs your decision, unless the code asks for it again",
 	ReasonOtherInput: "needs your decision: the code now asks with another input",
 	ReasonOvertaken:  "needs your decision: a later step may have replaced it",
+	ReasonActed:      "needs your decision: it may have acted, and would act again",
 	ReasonUndone:     "needs your decision: a saga has undone it",
 	ReasonAtMostOnce: "needs your decision: it must run at most once",
 	ReasonUnanswered: "needs your decision: the entity has not answered",

@@ -18,7 +18,7 @@ type Preview struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Undone are steps for which a rewind needs a [Change].Undone; at most [MaxReruns]. A refusal has them, too.
 	Undone []UndoneStep `json:"undone,omitempty"`
-	// Plan is set for a rewind or a fork, also with a refusal, if the history could be read.
+	// Plan is set for a rewind, a restart or a fork, also with a refusal, if the history could be read.
 	Plan *Plan `json:"plan,omitempty"`
 }
 

@@ -5,7 +5,10 @@ import "errors"
 // ErrNotRewindable is wrapped by each refusal of a rewind.
 var ErrNotRewindable = errors.New("the instance cannot be rewound")
 
-// RewindForecast is what a rewind would do to one instance.
+// RepeatsAdvice ends the refusal of a restart or a fork that may repeat work.
+const RepeatsAdvice = "if that does no harm, add --allow-repeats"
+
+// RewindForecast is what a rewind, a restart or a fork would do to one instance.
 type RewindForecast struct {
 	// Activities counts those that run again, and Unclear those among them that may have had their effect.
 	// Reruns are the first [MaxReruns].
@@ -33,6 +36,13 @@ type RewindForecast struct {
 	QueueAge QueueAge `msgpack:",omitempty"`
 	// Plan is set even if the rewind is refused. For an instance that still claims its steps, nothing else is set.
 	Plan *Plan `msgpack:",omitempty"`
+	// Unread says why the plan of a restart or a fork is missing, or lacks steps that would run again.
+	Unread string `msgpack:",omitempty"`
+	// Events is how many a fork gets, and Shared names the first steps among them that may have acted. InSaga is set if
+	// the history shows a saga, which may undo these.
+	Events int64    `msgpack:",omitempty"`
+	Shared []string `msgpack:",omitempty"`
+	InSaga bool     `msgpack:",omitempty"`
 }
 
 // MaxWantedChildren is how many children a [RewindForecast] lists.

@@ -83,13 +83,24 @@ func TestRewindRepeatsAFailedCleanupAndStaysCanceled(t *testing.T) {
 	})
 }
 
-func TestForkOfAHistoryWithoutNotesMustAllowRepeats(t *testing.T) {
-	var point ForkPoint
-	must(t, point.Add([]history.Event{event(history.OrchestratorStarted{}), event(&history.ExecutionStarted{Name: "order"}), charge(0, "a")}, true))
-	if _, err := point.Episodes(""); !errors.Is(err, history.ErrNotForkable) {
-		t.Errorf("without a choice: %v", err)
-	}
-	if n, err := point.Episodes(history.Undone("").AllowRepeats()); n != 1 || err != nil {
-		t.Errorf("with repeats: %d episodes, %v", n, err)
-	}
+func TestForkOfAnOpenRunMustAllowRepeats(t *testing.T) {
+	forOldRulesAndPlainSDK(t, func(t *testing.T, u unmarkedRun) {
+		o := RewindOptions{Guard: &history.Guard{From: "100", Pick: history.PickEvent}}
+		if f, err := ForecastAnew(u.s, anAddress, u.r, history.Fork, o); err == nil || !f.Plan.Has(history.ObjectionRepeats) {
+			t.Errorf("without a choice: %+v, %v", f, err)
+		}
+		o.Undone = o.Undone.AllowRepeats()
+		if f, err := ForecastAnew(u.s, anAddress, u.r, history.Fork, o); err != nil || f.Events != u.r.Events {
+			t.Errorf("with repeats: %d events, %v", f.Events, err)
+		}
+	})
+}
+
+func TestARestartIsPossibleWithoutAPlan(t *testing.T) {
+	forOldRulesAndPlainSDK(t, func(t *testing.T, u unmarkedRun) {
+		u.s.Delete(historyKey(anAddress, u.r.StoredAs(), 0))
+		if f, err := ForecastAnew(u.s, anAddress, u.r, history.Restart, RewindOptions{}); err != nil || f.Plan != nil || f.Unread == "" {
+			t.Errorf("%+v, %v", f, err)
+		}
+	})
 }

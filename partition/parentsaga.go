@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -14,7 +15,9 @@ type ParentSaga struct {
 	// Notes are those that the history lacks.
 	Notes history.Notes
 
-	point ForkPoint
+	past  *rewind.Past // without its rows, so that a history of any size fits
+	rows  int64
+	noted bool // the end says that no note is missing
 	// start is the newest decision to start the child. removed are the undos that a rewind has taken away with it.
 	start   *rewind.Decision
 	removed []*rewind.Undo
@@ -25,15 +28,14 @@ type ParentSaga struct {
 
 // Add takes the next episode.
 func (s *ParentSaga) Add(episode []history.Event) error {
-	s.point.Notes = s.Notes
-	if err := s.point.Add(episode, true); err != nil {
+	if err := s.addDecisions(episode); err != nil {
 		return err
 	}
 	for _, e := range episode {
 		s.rewound = s.rewound || e.Body.Kind() == history.KindExecutionRewound
 		switch {
 		case s.starts(e):
-			s.start, s.removed = s.point.past.Decisions[e.ID], nil
+			s.start, s.removed = s.past.Decisions[e.ID], nil
 			note, err := e.Note()
 			if err != nil {
 				return err
@@ -56,6 +58,27 @@ func (s *ParentSaga) Add(episode []history.Event) error {
 	return nil
 }
 
+func (s *ParentSaga) addDecisions(episode []history.Event) error {
+	if s.past == nil {
+		s.past = rewind.NewPast("", s.Notes)
+	}
+	for _, e := range episode {
+		s.past.Add(e.WithoutPayload(), s.rows, "")
+		s.noted = e.Body.Kind() == history.KindExecutionCompleted && e.HasNote()
+		note, err := s.past.NoteOf(e)
+		if err != nil {
+			return err
+		}
+		if d := s.past.Decisions[e.ID]; d != nil {
+			if d.Extra = nil; note.Undo != nil {
+				s.past.AddUndo(d, note.Undo)
+			}
+		}
+	}
+	s.rows++
+	return nil
+}
+
 func (s *ParentSaga) starts(e history.Event) bool {
 	b, ok := e.Body.(*history.SubOrchestrationInstanceCreated)
 	return ok && b.Instance == s.Child
@@ -69,7 +92,7 @@ func (s *ParentSaga) MayUndo() bool { return s.inSaga }
 
 // MayHaveReplaced reports whether a later step of the parent overtakes the child. A rewind may have removed such a step.
 func (s *ParentSaga) MayHaveReplaced() bool {
-	return s.start == nil || s.rewound || s.point.past.ActedAfter(s.start)
+	return s.start == nil || s.rewound || s.past.ActedAfter(s.start)
 }
 
 // IsUndo reports whether the child itself undoes a step. Then it is right to let it finish.
@@ -77,12 +100,12 @@ func (s *ParentSaga) IsUndo() bool { return s.start != nil && s.start.Undo != ni
 
 // MayLackNotes reports whether the parent has acted since the end of the child, and may not have noted why.
 func (s *ParentSaga) MayLackNotes() bool {
-	return !s.point.noted && s.start != nil && s.point.past.ActedSince(s.start.EndedIn())
+	return !s.noted && s.start != nil && s.past.ActedSince(s.start.EndedIn())
 }
 
 // Undone returns the steps that began before the child's end, and were undone after its start.
 func (s *ParentSaga) Undone(parent history.InstanceID) []history.UndoneStep {
-	p, all := &s.point.past, s.removed
+	p, all := cmp.Or(s.past, &rewind.Past{}), s.removed
 	for _, u := range p.Undos {
 		if s.start != nil && u.Since > s.start.ID && u.MayHaveActed() && (len(u.Tries) == 0 || p.RowOf(u.Tries[0]) < s.start.EndedIn()) {
 			all = append(all, u)

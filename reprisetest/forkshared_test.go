@@ -87,7 +87,7 @@ func TestForkWithRepeatsStillNeedsAChoiceForUndoneSteps(t *testing.T) {
 	})
 }
 
-// An execution that has only waited may follow one that has paid.
+// Both would ship.
 func TestForkIsGuardedBeforeAnyStep(t *testing.T) {
 	underEachRules(t, func(t *testing.T, start starter, rules rules) {
 		w, waits := paidOrder(t, start, rules, func(*reprise.Orchestration, *reprise.Saga) error { return nil })

@@ -16,7 +16,7 @@ import (
 
 func wantRestartPreview(t *testing.T, c *client.Client, want string) {
 	t.Helper()
-	p, err := c.Preview(t.Context(), "trip", client.Change{Action: history.Restart})
+	p, err := c.Preview(t.Context(), "trip", client.Change{Action: history.Restart, Undone: history.Undone("").AllowRepeats()})
 	if err != nil || !strings.Contains(fmt.Sprint(p.Consequences), want) {
 		t.Errorf("the dry run lacks %q: %q, %v", want, p.Consequences, err)
 	}

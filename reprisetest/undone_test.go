@@ -258,7 +258,13 @@ func TestForkOfUndoneSteps(t *testing.T) {
 					t.Fatal(err)
 				}
 				fork := func(id history.InstanceID, event int, choice history.Undone) error {
-					_, err := w.Client().ForkWith(t.Context(), "order", event, client.ForkOptions{ID: id, Undone: choice.AllowRepeats()})
+					o := client.ForkOptions{ID: id, Undone: choice.AllowRepeats()}
+					_, err := w.Client().ForkWith(t.Context(), "order", event, o)
+					if name == "child" && choice == history.RedoUndone { // a child does not tell whether its steps read their keys
+						w.refused(err, "add --redo "+kioskChild.Name())
+						o.Guard = redoing(kioskChild.Name()).Guard
+						_, err = w.Client().ForkWith(t.Context(), "order", event, o)
+					}
 					return err
 				}
 				shipping := page.Lines[0].Position - 1

@@ -50,7 +50,7 @@ x-shared:
   - &deliver {name: deliver, in: query, schema: *texts, description: Events and updates that came after a redone step and are delivered again.}
   - &drop {name: drop, in: query, schema: *texts, description: Events and updates that came after a redone step and are dropped.}
   - &restartWithNewInstanceId {name: restartWithNewInstanceId, in: query, schema: {type: boolean, default: true}, description: Keep the old instance.}
-  - &allowRepeats {name: allowRepeats, in: query, required: true, schema: {type: boolean}, description: Must be true. All steps run again.}
+  - &allowRepeats {name: allowRepeats, in: query, schema: {type: boolean, default: false}, description: Accept that steps run again which may have acted. Without it such a restart is refused.}
   - &lastOperationTimeFrom {name: lastOperationTimeFrom, in: query, schema: {type: string, format: date-time}, description: Changed at or after this time.}
   - &lastOperationTimeTo {name: lastOperationTimeTo, in: query, schema: {type: string, format: date-time}, description: Changed before this time.}
   - &fetchState {name: fetchState, in: query, schema: {type: boolean, default: false}, description: Show states.}

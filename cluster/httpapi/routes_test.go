@@ -43,7 +43,7 @@ func testSteer(a apiClient) {
 	a.want("POST /instances/s/resume?reason=back", 202, "")
 	a.poll("GET /instances/s", 202, `…"Running"…`)
 	a.want("POST /instances/s/rewind", 400, "…has not failed…")
-	a.want("POST /instances/s/restart", 400, "…allowRepeats=true…")
+	a.want("POST /instances/s/restart", 400, "…has not ended…allowRepeats=true…")
 	a.want("POST /instances/s/restart?allowRepeats=true&restartWithNewInstanceId=false", 409, `…"not-ended"}`)
 	copied := a.want("POST /instances/s/restart?allowRepeats=true", 202, "…").header.Get("Location")
 	a.want("DELETE /instances/s", 409, `…"not-ended"}`)

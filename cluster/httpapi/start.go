@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -61,13 +62,17 @@ func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 	if c.query.flag("restartWithNewInstanceId", true) {
 		as = history.InstanceID(api.NewID())
 	}
-	if !c.query.flag("allowRepeats", false) {
-		c.query.err = cmp.Or(c.query.err, invalid("a restart runs all steps again, also those that have had their effect; rewind a failed run instead, or add allowRepeats=true"))
+	req := cluster.AnewRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(api.NewID())}
+	if c.query.flag("allowRepeats", false) {
+		req.Undone = req.Undone.AllowRepeats()
 	}
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
-	started, err := h.node.Repairs().Restart(ctx, cluster.RestartRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(api.NewID())})
+	started, err := h.node.Repairs().Restart(ctx, req)
+	if errors.Is(err, api.ErrNotRestarted) {
+		err = badRequest{fmt.Errorf("%w; over HTTP, that is allowRepeats=true", err)}
+	}
 	if errors.Is(err, api.ErrNotFound) { // Durable Functions answers 400 here
 		err = invalid("there is no such instance to restart")
 	}

@@ -20,6 +20,7 @@ func TestActionNeedsTheRoleOfItsCall(t *testing.T) {
 		history.Resume:    api.Resume.GRPCMethod(),
 		history.Rewind:    api.Rewind.GRPCMethod(),
 		history.Restart:   api.Restart.GRPCMethod(),
+		history.Fork:      api.Fork.GRPCMethod(),
 		history.Purge:     api.Purge.GRPCMethod(),
 		history.LetFail:   api.LetFail.GRPCMethod(),
 		history.RetryNow:  api.RetryActivity.GRPCMethod(),

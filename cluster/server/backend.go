@@ -91,7 +91,7 @@ type repairCalls interface {
 	// Rewind lets an instance that has failed run on from before its failure.
 	Rewind(ctx context.Context, req api.RewindRequest) error
 	// Restart returns when the start of the new instance is committed.
-	Restart(ctx context.Context, req cluster.RestartRequest) (api.StartAnswer, error)
+	Restart(ctx context.Context, req cluster.AnewRequest) (api.StartAnswer, error)
 	// StartJob starts a job, and returns how many orchestrations match now.
 	StartJob(ctx context.Context, r manage.JobRequest) (matched int64, err error)
 	// Job describes a job of a task hub.

@@ -38,7 +38,7 @@ func (idle) Watch(context.Context, api.WatchRequest) (api.WatchAnswer, error) {
 }
 func (idle) Suspend(context.Context, api.SuspendRequest) error { return errIdle }
 func (idle) Resume(context.Context, api.ResumeRequest) error   { return errIdle }
-func (idle) Restart(context.Context, cluster.RestartRequest) (api.StartAnswer, error) {
+func (idle) Restart(context.Context, cluster.AnewRequest) (api.StartAnswer, error) {
 	return api.StartAnswer{}, errIdle
 }
 func (idle) Purge(context.Context, api.PurgeRequest, bool) (int64, error) { return 0, errIdle }

@@ -95,7 +95,6 @@ const mayCall = `
 /reprise.v1.Operations/GetHistoryLines       read operate administer root node
 /reprise.v1.Operations/DescribeEntity        read operate administer root node
 /reprise.v1.Operations/PreviewChange         read operate administer root node
-/reprise.v1.Operations/PreviewFork           read operate administer root node
 /reprise.v1.Operations/PreviewRetry          read operate administer root node
 /reprise.v1.Operations/PreviewResolve        read operate administer root node
 /reprise.v1.Operations/GetRefusals           read operate administer root node

@@ -51,7 +51,9 @@ func (s *taskHubService) RestartInstance(ctx context.Context, m *durabletask.Res
 	case m.GetRestartWithNewInstanceId():
 		as = history.InstanceID(api.NewID())
 	}
-	if _, err := s.backend.Restart(ctx, cluster.RestartRequest{Instance: ref, Run: run(ctx), As: as, Execution: history.ExecutionID(api.NewID()), Identity: who}); err != nil {
+	req := cluster.AnewRequest{Instance: ref, Run: run(ctx), As: as, Execution: history.ExecutionID(api.NewID()), Identity: who}
+	req.Undone = req.Undone.AllowRepeats() // the protocol has no field for that, and its restart means all steps
+	if _, err := s.backend.Restart(ctx, req); err != nil {
 		return nil, fmt.Errorf("restart %q: %w", ref.ID, err)
 	}
 	return &durabletask.RestartInstanceResponse{InstanceId: string(as)}, nil

@@ -169,7 +169,7 @@ func TestGuardedBulkRewind(t *testing.T) {
 	s.fail("apology1", "apology2", "own1")
 	s.says(cli.ExitOK, "now", `2 × orchestrator "order" has failed`, `1 × orchestrator "order" has failed`, "Filter --status failed --name order --failure")
 	s.says(cli.ExitOK, "rewind --failure ship --dry-run", "2 mail completed needs your decision", "--ignore mail")
-	s.says(cli.ExitRefused, "rewind --failure ship --from nothing --yes", "Nothing would change", "!Done")
+	s.says(cli.ExitRefused, "rewind --failure ship --from nothing --yes", "none of them has that step", "!Done")
 	s.says(cli.ExitRefused, "rewind --failure ship --yes", "Nothing would change", "--keep-failure ship", "!Done")
 	s.says(cli.ExitDecision, "rewind --failure ship --run-again ship --yes", "2 of them are parked", "--waits-for decision", "--changed-after")
 	s.says(cli.ExitOK, "rewind --failure stock --yes", "Done 1", "!parked")
@@ -185,6 +185,24 @@ func TestAJobWithARefusedRunHasFailed(t *testing.T) {
 	s.says(cli.ExitEnded, "rewind --name order --yes", "1 of them would be refused", "Status Failed", "Done 1", "!at least",
 		"wires1: the instance cannot be rewound", "steps to decide in wires1", "1 of 2 orchestrations could not be changed")
 	s.says(cli.ExitOK, "job list", "rewind Failed")
+}
+
+func TestRestartAndForkAreGuarded(t *testing.T) {
+	s := newOutage(t)
+	s.fail("own1", "declined1", "declined2", "loop1")
+	s.says(cli.ExitRefused, "restart own1 --new-id", "card completed needs your decision", "reprise restart own1 --allow-repeats --dry-run --new-id")
+	s.says(cli.ExitRefused, "restart --id-prefix own --yes", "Nothing would change", "--allow-repeats")
+	s.says(cli.ExitRefused, "fork loop1 --from card", "2 of its steps")
+	s.says(cli.ExitRefused, "fork loop1 --from-last card", "reprise fork loop1 --from-last card --allow-repeats")
+	s.says(cli.ExitUsage, "fork --name order --event 5", "for one instance")
+	s.says(cli.ExitUsage, "fork own1 --event 5 --from card", "either")
+	s.hasDone("")
+	s.says(cli.ExitOK, "fork declined1 --from card --id copy")
+	s.says(cli.ExitOK, "wait copy")
+	s.says(cli.ExitEnded, "restart --status failed --yes", "Done 2", "Failed 2", "own1: the restart is refused")
+	s.says(cli.ExitOK, "wait declined1")
+	s.says(cli.ExitOK, "wait declined2")
+	s.hasDone("card card card")
 }
 
 func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
@@ -228,8 +246,8 @@ func TestDryRunsNameUntakenEvents(t *testing.T) {
 	s.says(cli.ExitOK, "terminate sleep1")
 	s.says(cli.ExitEnded, "wait sleep1")
 	s.says(cli.ExitOK, "purge sleep1 --dry-run", one)
-	s.says(cli.ExitOK, "restart sleep1 --dry-run", "1 event that its code has not taken becomes a dropped event")
-	s.says(cli.ExitOK, "restart sleep1 --new-id --dry-run", "!not taken")
+	s.says(cli.ExitOK, "restart sleep1 --allow-repeats --dry-run", "1 event that its code has not taken becomes a dropped event")
+	s.says(cli.ExitOK, "restart sleep1 --new-id --allow-repeats --dry-run", "!not taken")
 }
 
 func TestAHandlerIsNoWait(t *testing.T) {

@@ -49,7 +49,7 @@ func TestCommandAndConsoleSayTheSame(t *testing.T) {
 		{"rewind --name order", "action=rewind&name=order", "1 of them would be refused"},
 		{"rewind --name order --keep-failure ship", "action=rewind&name=order&keep-failure=ship", "old failure"},
 		{"purge --name order --recursive", "action=purge&name=order&recursive=yes", "archive"},
-		{"restart --name order", "action=restart&name=order", "replace the old ones"},
+		{"restart --name order --allow-repeats", "action=restart&name=order&undone=%2Brepeats", "replace the old ones"},
 		{"terminate --name unbound", "action=terminate&name=unbound", "cannot clean up"},
 	} {
 		args := strings.Fields(dry.command + " --dry-run")

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -22,7 +23,10 @@ func steer(id history.InstanceID, reason string) (api.None, error) {
 }
 
 func restart(p api.RestartParams) (api.OneInstance, error) {
-	if as := cmp.Or(p.NewID, p.ID); as != "live" && p.AllowRepeats {
+	if !p.AllowRepeats {
+		return api.OneInstance{}, fmt.Errorf("%w: %s", api.ErrNotRestarted, history.RepeatsAdvice)
+	}
+	if as := cmp.Or(p.NewID, p.ID); as != "live" {
 		return api.OneInstance{ID: as}, nil
 	}
 	return api.OneInstance{}, api.ErrNotEnded
@@ -37,7 +41,6 @@ func TestSteeringCommands(t *testing.T) {
 		{args: "resume none", code: 3},
 		{args: "suspend", code: 2, stderr: "ID | "},
 		{args: "restart i", code: 5, stderr: "--allow-repeats"},
-		{args: "restart --status failed", code: 5, stderr: "--allow-repeats"},
 		{args: "restart i --allow-repeats", stdout: "i\n"},
 		{args: "restart i --id j --allow-repeats", stdout: "j\n"},
 		{args: "restart live --allow-repeats", code: 5, stderr: "has not ended"},

@@ -55,7 +55,7 @@ func TestRolesForEachAction(t *testing.T) {
 			{"action=suspend&id=a", nil}, {"action=cancel&id=b", nil}, {"action=terminate&id=c", nil},
 			{"action=resume&id=d", nil}, {"action=let-fail&id=parked", nil}, {fmt.Sprint("action=retry&id=retries&task=", *retries.Causes[0].Task), nil}, {"action=dismiss&id=@diary@liar", nil},
 			{"schedule=paused&action=resume", nil}, {"queue=paused&action=resume", nil},
-			{"action=rewind&id=failed", nil}, {"action=restart&id=x&new-id=yes", nil}, {"action=rewind&id-prefix=y", nil},
+			{"action=rewind&id=failed", nil}, {"action=restart&id=x&new-id=yes&undone=%2Brepeats", nil}, {"action=rewind&id-prefix=y", nil},
 			{"id=@diary@a&operation=enter", data}, {"id=@diary@a&operation=enter&action=call", data},
 			{"schedule=s&action=trigger", nil}, {"schedule=s&action=backfill&from=3d&to=0", nil}, {"schedule=s&action=pause", nil},
 			{"queue=q&action=pause", nil}, {"queue=q&action=limits", []string{"per-key", "2"}},

@@ -1,5 +1,7 @@
 package actions
 
+import "slices"
+
 // Action is a row of [Table]. It has actions and statuses as text, because package history imports this one.
 type Action struct {
 	Name       string   // its history.Action, and its command
@@ -7,7 +9,9 @@ type Action struct {
 	OnlyParked bool     // these must also wait for code
 	Activities bool     // it changes their failing activities; for one orchestration, the caller names the task instead
 
-	Reason, Event, Outcome, Recursive, NewIDs, Undone bool // the fields of history.Change that it uses
+	Reason, Event, Outcome, Recursive, NewIDs bool // the fields of history.Change that it uses
+
+	Rewinds bool // it goes back, so it has a plan, and a guard against repeats
 
 	Family bool // it covers the sub-orchestrations, unless the caller says otherwise
 
@@ -39,12 +43,14 @@ var Table = []Action{
 		Effect: "Their code is asked to end, and can clean up first."},
 	{Name: "terminate", Statuses: open, Reason: true, Recursive: true, Family: true, Repeatable: true, Danger: true,
 		Effect: "They end at once. Their code cannot clean up."},
-	{Name: "rewind", Statuses: []string{"Failed"}, Reason: true, Undone: true, Payloads: true,
-		Unfit:  ". To rewind it, name the step from which it runs again.",
+	{Name: "rewind", Statuses: []string{"Failed"}, Reason: true, Rewinds: true, Payloads: true,
+		Unfit:  ". Without a failure, a rewind needs the step from which it runs again.",
 		Effect: "They go back to their failure, or to the step that you name. Failed steps run again, and may have acted before."},
-	{Name: "restart", Statuses: ended, NewIDs: true, Payloads: true, Danger: true,
+	{Name: "restart", Statuses: ended, NewIDs: true, Rewinds: true, Payloads: true, Danger: true,
 		Unfit:  ". Restart it under a new ID, or terminate it first.",
-		Effect: "Each one runs again from its beginning, with all effects. Children count only if you select them by their parent."},
+		Effect: "Each one runs again from its beginning, with new idempotency keys. Children count only if you select them by their parent."},
+	{Name: "fork", Statuses: slices.Concat(open, ended), Rewinds: true, Payloads: true, Danger: true,
+		Effect: "Each one stays as it is, and a copy with a new ID runs on from the step. Children count only if you select them by their parent."},
 	{Name: "purge", Statuses: ended, Recursive: true, Repeatable: true, Danger: true, Admin: true,
 		Unfit:  ". Only an orchestration that has ended can be purged.",
 		Effect: "They are deleted with their histories, and their IDs can be used again."},

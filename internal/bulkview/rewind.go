@@ -27,7 +27,7 @@ func OtherRewinds(job api.JobPreview, given history.Change) (all []rewindways.Wa
 		all = append(all, rewindways.Way{Texts: []string{strings.TrimSuffix(text, ".")}, Change: change})
 	}
 	for _, choice := range []history.Undone{history.RedoUndone, history.KeepUndone} {
-		if MayHaveUndone(job) && choice != given.Undone.Choice() {
+		if MayHaveUndone(job) && given.Action != history.Restart && choice != given.Undone.Choice() {
 			offer(choice, "For the steps that a saga has undone, choose "+string(choice)+". "+rewindways.UndoneText(choice))
 		}
 	}

@@ -18,7 +18,12 @@ const WithParents = "with-parents"
 var picks = []history.Pick{"", history.PickFirst, history.PickLast, history.PickRelease}
 
 // PointName returns the name of the choice that gives a point in this way.
-func PointName(pick history.Pick) string { return strings.TrimSuffix("from-"+string(pick), "-") }
+func PointName(pick history.Pick) string {
+	if pick == history.PickEvent {
+		return string(pick)
+	}
+	return strings.TrimSuffix("from-"+string(pick), "-")
+}
 
 // GuardNames returns the names of all choices that [ReadGuard] reads.
 func GuardNames() (names []string) {

@@ -14,6 +14,7 @@ import (
 var risks = map[history.StepReason]string{
 	history.ReasonAtMostOnce: StopLostText + ". Ask the service whether the step has taken effect. Run it again only if it has not",
 	history.ReasonUnanswered: "Look at the entity first. Send the call again only if the entity has not run it, and will not",
+	history.ReasonActed:      "Steps that may have acted run again with new idempotency keys, so a payment is made twice. Check first that this does no harm",
 	history.ReasonTakenID:    "The run that has the ID stands in for the sub-orchestration. Check first that it does the same work, or else purge it",
 	history.ReasonChildGone:  "The purged sub-orchestration runs all its steps again. Check first that this does no harm",
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -20,7 +21,7 @@ func (l *Leader) Forecast(ctx context.Context, req api.ForecastRequest) (f api.F
 	if err := rd.confirm(ctx); err != nil {
 		return f, err
 	}
-	if req.Action == history.Rewind {
+	if actions.Of(req.Action).Rewinds {
 		select {
 		case rd.wholeHistory <- struct{}{}:
 			defer func() { <-rd.wholeHistory }()
@@ -34,8 +35,8 @@ func (l *Leader) Forecast(ctx context.Context, req api.ForecastRequest) (f api.F
 		case history.Raise:
 			f.Awaited = awaits(rec, req.Event)
 			setObstacle(&f, rd.refuseRaise(rec, req.Event))
-		case history.Restart:
-			setObstacle(&f, rd.space().refuse(&startCommand{}, !req.NewID))
+		case history.Restart, history.Fork:
+			return rd.forecastAnew(ctx, s, addr, rec, req, &f)
 		case history.RetryNow:
 			return rd.forecastRetry(s, addr, rec, req.Task, &f)
 		case history.Resolve:
@@ -94,16 +95,30 @@ func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec
 	return nil
 }
 
+// forecastAnew plans a restart or a fork. If there is no room to read the history, the forecast says so instead of a plan.
+func (rd *readers) forecastAnew(ctx context.Context, s partition.Reader, addr partition.Address, rec *partition.Record, req api.ForecastRequest, f *api.Forecast) error {
+	if refusal := rd.space().refuse(&startCommand{}, !req.NewID); refusal != nil && req.Child == nil {
+		f.Rewind.Plan = &history.Plan{Stage: history.PlanProposed, Objections: []history.Objection{history.ObjectionImpossible}}
+		setObstacle(f, refusal)
+		return nil
+	}
+	err := rd.forecastRewind(ctx, s, addr, rec, req, f)
+	if f.Rewind.Plan == nil && f.Obstacle != "" {
+		f.Rewind.Unread, f.Obstacle = "its history is too large for a plan", ""
+	}
+	return err
+}
+
 func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr partition.Address, rec *partition.Record, req api.ForecastRequest, f *api.Forecast) (err error) {
 	child := req.Child
 	if child != nil && !partition.IsWantedChild(rec, *child) {
 		return api.ErrExists
 	}
-	if takesDecisions(rec, req.Guard) && child == nil {
+	if anew := req.Action != history.Rewind; !anew && takesDecisions(rec, req.Guard) && child == nil {
 		if f.Rewind.Plan, err = partition.ReadClaims(s, addr, rec, req.Guard); err == nil {
 			_, err = moreDecisions(rec, req.Guard)
 		}
-	} else if child == nil || api.RewoundWithParent(rec.Status) {
+	} else if anew || child == nil || api.RewoundWithParent(rec.Status) {
 		if refusal := refuseLargeRewind(&rd.cfg.Memory, rec); refusal != nil {
 			setObstacle(f, refusal)
 			return nil
@@ -120,7 +135,11 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 		defer counted.give()
 		o := partition.RewindOptions{Undone: req.Undone, Notes: findingsAbout(req.Found, rec).Notes, Guard: req.Guard, WithParent: child != nil}
 		o.BelowRerunLevel = rd.cfg.formatLevel() < history.RerunLevel
-		f.Rewind, err = partition.ForecastRewind(counted, addr, rec, o)
+		if anew {
+			f.Rewind, err = partition.ForecastAnew(counted, addr, rec, req.Action, o)
+		} else {
+			f.Rewind, err = partition.ForecastRewind(counted, addr, rec, o)
+		}
 	}
 	if errors.Is(err, api.ErrNotRewindable) {
 		setObstacle(f, err)

@@ -57,6 +57,9 @@ func (ep *episodes) fork(in *loadedInstance, r *forkCommand) error {
 	if p := in.record.Place; p != nil {
 		p.Age = r.QueueAge
 	}
+	for _, release := range r.Releases {
+		in.record.Releases.TouchedBy(release)
+	}
 	r.fork.Release, r.fork.Home = r.Writer, r.Home
 	fx, err := r.fork.Write(&ep.state, in.addr, in.record, ep.now)
 	if err != nil {

@@ -82,7 +82,7 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 		return nil
 	}
 	n.add(id, p, n.guard)
-	if p.Plan != nil && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p) {
+	if p.Plan != nil && p.Plan.Guarded && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p) {
 		for _, child := range rewindways.KeptFailed(p.Plan) {
 			n.kept[child] = true
 		}

@@ -69,9 +69,8 @@ func (rp *Repairs) prepareJob(ctx context.Context, r *JobRequest) (matched int64
 	if err := rp.checkRewindOptions(ctx, r.Change.Undone, r.Change.Guard); err != nil {
 		return 0, err
 	}
-	isNew := r.Change.Action == history.Rewind && !r.Change.OnlyDecides(r.Filter) && !slices.Equal(r.Filter.Status, []history.Status{history.Failed})
-	if isNew && rp.layouts.FormatLevel() < history.RerunLevel {
-		return 0, fmt.Errorf("%w before a job can rewind orchestrations that have not failed; select the failed ones by their status", local.ErrNeedsUpgrade)
+	if what := needsRerunLevel(r.Change, r.Filter); what != "" && rp.layouts.FormatLevel() < history.RerunLevel {
+		return 0, fmt.Errorf("%w before a job can %s", local.ErrNeedsUpgrade, what)
 	}
 	r.Change.Activity = ""
 	if actions.Of(r.Change.Action).Activities {
@@ -98,6 +97,19 @@ func (rp *Repairs) prepareJob(ctx context.Context, r *JobRequest) (matched int64
 		return matched, fmt.Errorf("%w: %d instances match, which is more than %d", ErrUnconfirmed, matched, Unconfirmed)
 	}
 	return matched, nil
+}
+
+// needsRerunLevel says what a job would do that a node of the previous release cannot, or "". Such a node may run it.
+func needsRerunLevel(c history.Change, f history.Filter) string {
+	switch {
+	case c.Action == history.Rewind && !c.OnlyDecides(f) && !slices.Equal(f.Status, []history.Status{history.Failed}):
+		return "rewind orchestrations that have not failed; select the failed ones by their status"
+	case c.Action == history.Restart && !c.Undone.AllowsRepeats():
+		return "guard restarts; allow repeats if all steps may run again"
+	case c.Action == history.Fork:
+		return "fork"
+	}
+	return ""
 }
 
 // errNoJob is the [api.ErrNotFound] of a job.
@@ -191,12 +203,8 @@ func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRew
 	}}
 }
 
-// refusedRewind returns [jobs.ErrSkipped] instead of a refusal if the instance lacks the step, or needs no rewind of
-// its own any more.
+// refusedRewind returns [jobs.ErrSkipped] instead of a refusal if the instance needs no rewind of its own any more.
 func (r *JobRunner) refusedRewind(ctx context.Context, c history.Change, ref api.InstanceRef, refusal error) error {
-	if refused, ok := errors.AsType[*preview.RefusedError](refusal); ok && refused.Plan.Point == history.PointMissing {
-		return jobs.ErrSkipped
-	}
 	in, err := r.repairs.runs.Status(ctx, api.StatusRequest{Instance: ref})
 	if err != nil {
 		return err
@@ -230,13 +238,17 @@ func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of api.Ins
 		return rp.runs.Resume(ctx, api.ResumeRequest{Instance: of, Reason: c.Reason, Identity: who})
 	case history.Rewind:
 		return rp.Rewind(ctx, api.RewindRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, Reason: c.Reason, Identity: who})
-	case history.Restart:
+	case history.Restart, history.Fork:
 		execution := history.ExecutionID(who.ID) // the same if the request is repeated
-		as := of.ID
-		if c.NewIDs {
-			as = history.InstanceID(execution)
+		req := AnewRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, As: history.InstanceID(execution), Execution: execution, Identity: who}
+		if c.Action == history.Fork {
+			_, err = rp.Fork(ctx, req)
+			return err
 		}
-		_, err = rp.Restart(ctx, RestartRequest{Instance: of, As: as, Execution: execution, Identity: who})
+		if !c.NewIDs {
+			req.As = of.ID
+		}
+		_, err = rp.Restart(ctx, req)
 		return err
 	case history.LetFail:
 		return rp.LetFail(ctx, api.LetFailRequest{Instance: of, Identity: who})
@@ -271,6 +283,9 @@ func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance api.In
 			err = r.repairs.applyChange(ctx, c, instance, identity)
 		case <-ctx.Done():
 		}
+	}
+	if refused, ok := errors.AsType[*preview.RefusedError](err); ok && refused.Plan.Point == history.PointMissing {
+		return 0, jobs.ErrSkipped
 	}
 	if errors.Is(err, api.ErrNotRewindable) {
 		err = r.refusedRewind(ctx, c, instance, err)

@@ -51,11 +51,8 @@ func checkConsent(p api.JobParams) error {
 	if len(f.Status)+len(f.Tags)+len(f.Where) == 0 { // these may be empty without being nil
 		f.Status, f.Tags, f.Where = nil, nil, nil
 	}
-	switch {
-	case reflect.ValueOf(f).IsZero() && !p.All:
+	if reflect.ValueOf(f).IsZero() && !p.All {
 		return fmt.Errorf("%w: the filter is empty; set all to change every orchestration of the task hub", ErrUnconfirmed)
-	case p.Action == history.Restart && !p.AllowRepeats:
-		return errRepeats
 	}
 	return nil
 }
@@ -85,7 +82,7 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 	p.Filter = r.Filter
 	matching := rp.runs.eachInstance(ctx, r.Hub, r.Filter)
 	switch r.Change.Action {
-	case history.Rewind:
+	case history.Rewind, history.Restart, history.Fork:
 		plans, err := bulkrewind.Count(ctx, matching, func(ctx context.Context, id history.InstanceID) (history.Preview, error) {
 			return rp.Preview(ctx, api.InstanceRef{Hub: r.Hub, ID: id}, r.Change)
 		}, r.Change.Guard, maxPlans)

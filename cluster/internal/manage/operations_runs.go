@@ -15,10 +15,6 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// errRepeats refuses a restart without the caller's consent.
-var errRepeats = api.Errorf(api.CodeRefused, "a restart runs all steps again, also those that have had their effect; "+
-	"rewind a failed run instead, or set allowRepeats (in Go: client.AllowRepeats(), or client.RepeatAllSteps() for a job)")
-
 func (m *Rooms) bindSteering(h api.Handlers) {
 	api.Bind(h, api.Cancel, func(ctx context.Context, c api.Call, p api.ReasonParams) (api.None, error) {
 		return api.None{}, m.Runs.Cancel(ctx, api.CancelRequest{Instance: c.Instance(p.ID), Run: c.Run, Reason: p.Reason, Identity: c.Identity})
@@ -45,20 +41,21 @@ func (m *Rooms) bindSteering(h api.Handlers) {
 		})
 	})
 	api.Bind(h, api.Restart, func(ctx context.Context, c api.Call, p api.RestartParams) (api.OneInstance, error) {
-		if !p.AllowRepeats {
-			return api.OneInstance{}, errRepeats
+		req := anewRequest(c, p.ID, p.NewID)
+		if p.NewID == "" && !p.RandomID {
+			req.As = p.ID
 		}
-		as := cmp.Or(p.NewID, p.ID)
-		if p.NewID == "" && p.RandomID {
-			as = copyID(c, p.ID)
+		if p.AllowRepeats {
+			req.Undone = req.Undone.AllowRepeats()
 		}
-		_, err := m.Repairs.Restart(ctx, RestartRequest{Instance: c.Instance(p.ID), Run: c.Run, As: as, Execution: newExecutionID(), Identity: c.Identity})
-		return api.OneInstance{ID: as}, err
+		_, err := m.Repairs.Restart(ctx, req)
+		return api.OneInstance{ID: req.As}, err
 	})
 	api.Bind(h, api.Fork, func(ctx context.Context, c api.Call, p api.ForkParams) (api.Forked, error) {
-		p.NewID = cmp.Or(p.NewID, copyID(c, p.ID))
-		event, err := m.Repairs.Fork(ctx, forkRequest(c, p))
-		return api.Forked{ID: p.NewID, Event: int(event)}, err
+		req := anewRequest(c, p.ID, p.NewID)
+		req.Event, req.Guard, req.Undone = p.Event, p.Guard, p.Undone
+		event, err := m.Repairs.Fork(ctx, req)
+		return api.Forked{ID: req.As, Event: int(event)}, err
 	})
 	api.Bind(h, api.Purge, func(ctx context.Context, c api.Call, p api.PurgeParams) (api.Purged, error) {
 		n, err := m.Runs.Purge(ctx, api.PurgeRequest{Instance: c.Instance(p.ID), Run: c.Run, Identity: c.Identity}, p.Recursive)
@@ -85,8 +82,8 @@ func (rs *Runs) Tag(ctx context.Context, req api.TagRequest) error {
 	return err
 }
 
-func forkRequest(c api.Call, p api.ForkParams) ForkRequest {
-	return ForkRequest{Instance: c.Instance(p.ID), Run: c.Run, Event: p.Event, As: p.NewID, Execution: newExecutionID(), Identity: c.Identity, Undone: p.Undone}
+func anewRequest(c api.Call, of, as history.InstanceID) AnewRequest {
+	return AnewRequest{Instance: c.Instance(of), Run: c.Run, As: cmp.Or(as, copyID(c, of)), Execution: newExecutionID(), Identity: c.Identity}
 }
 
 // copyID returns an ID for the restart or the fork of an instance. A repeated request gets the same one, and so finds
@@ -137,9 +134,6 @@ func resolveRequest(c api.Call, p api.ResolveParams) (req api.ResolveRequest, er
 func (m *Rooms) bindPreviews(h api.Handlers) {
 	api.Bind(h, api.PreviewChange, func(ctx context.Context, c api.Call, p api.PreviewParams) (history.Preview, error) {
 		return forCaller(ctx, c, p.Action)(m.Repairs.previewChange(ctx, c.Instance(p.ID), p.WithDefaults(), p.NewID))
-	})
-	api.Bind(h, api.PreviewFork, func(ctx context.Context, c api.Call, p api.ForkParams) (history.Preview, error) {
-		return forCaller(ctx, c, history.Restart)(m.Repairs.PreviewFork(ctx, forkRequest(c, p))) // a fork needs the same role
 	})
 	api.Bind(h, api.PreviewRetry, func(ctx context.Context, c api.Call, p api.TaskParams) (history.Preview, error) {
 		activity, err := pendingActivity(c, p)

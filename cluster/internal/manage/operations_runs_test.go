@@ -69,8 +69,6 @@ func TestJobsNeedConsent(t *testing.T) {
 		`{"action":"purge","filter":{"status":[],"tags":{},"created":{}}}`: ErrUnconfirmed,
 		`{"action":"purge","all":true}`:                                    nil,
 		`{"action":"purge","filter":{"status":["failed"]}}`:                nil,
-		`{"action":"restart","all":true}`:                                  errRepeats,
-		`{"action":"restart","all":true,"allowRepeats":true}`:              nil,
 	} {
 		p, err := api.StartJob.DecodeRequest([]byte(text))
 		if err != nil {

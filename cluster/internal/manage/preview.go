@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage/preview"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
@@ -26,27 +27,53 @@ func (rp *Repairs) Preview(ctx context.Context, ref api.InstanceRef, c history.C
 	if ref.ID.IsEntity() && c.Action == history.LetFail {
 		return rp.previewEntityLetFail(ctx, ref)
 	}
-	return rp.preview(ctx, c, api.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs, Undone: c.Undone, Guard: c.Guard})
+	if c.Action == history.Restart || c.Action == history.Fork {
+		return rp.previewAnew(ctx, ref, c)
+	}
+	return rp.preview(ctx, c, api.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, Undone: c.Undone, Guard: c.Guard})
 }
 
-// previewChange is [Repairs.Preview] for a restart that may have a chosen ID.
+// previewChange is [Repairs.Preview] for a restart or a fork that may have a chosen ID.
 func (rp *Repairs) previewChange(ctx context.Context, ref api.InstanceRef, c history.Change, as history.InstanceID) (history.Preview, error) {
 	switch {
 	case ref.ID.IsEntity() && c.Action != history.Purge && c.Action != history.LetFail:
 		return history.Preview{}, history.ValidateOrchestrationID(ref.ID)
-	case as != "" && c.Action != history.Restart:
+	case as != "" && c.Action != history.Restart && c.Action != history.Fork:
 		return history.Preview{}, fmt.Errorf("%w: %s takes no new ID", api.ErrInvalid, c.Action)
-	case as == "" || as == ref.ID:
+	case as == "" || as == ref.ID && c.Action == history.Restart:
 		return rp.Preview(ctx, ref, c)
 	}
-	switch err := rp.checkFreeID(ctx, api.InstanceRef{Hub: ref.Hub, ID: as}); {
-	case errors.Is(err, api.ErrExists):
-		return history.Preview{Refusal: fmt.Sprintf("An instance with the ID %q exists.", as)}, nil
-	case err != nil:
+	if err := history.ValidateOrchestrationID(as); err != nil {
 		return history.Preview{}, err
 	}
-	c.NewIDs = true
+	switch _, err := rp.runs.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: ref.Hub, ID: as}}); {
+	case err == nil:
+		return history.Preview{Refusal: fmt.Sprintf("An instance with the ID %q exists.", as)}, nil
+	case !errors.Is(err, api.ErrNotFound):
+		return history.Preview{}, err
+	}
+	c.NewIDs = c.Action == history.Restart
 	return rp.Preview(ctx, ref, c)
+}
+
+// previewAnew says what a restart or a fork would do.
+func (rp *Repairs) previewAnew(ctx context.Context, ref api.InstanceRef, c history.Change) (history.Preview, error) {
+	in, err := rp.runs.Status(ctx, api.StatusRequest{Instance: ref})
+	refusal, as := preview.Refusal(c, api.Forecast{Instance: in}), ref.ID
+	switch {
+	case err != nil:
+		return history.Preview{}, err
+	case rp.layouts.Freeze().Stage != freeze.Thawed:
+		return history.Preview{Refusal: preview.Sentences(api.ErrFrozen.Error())}, nil
+	case refusal != "":
+		return history.Preview{Refusal: refusal}, nil
+	case c.Action == history.Fork:
+		return rp.previewFork(ctx, ref, c)
+	case c.NewIDs:
+		as = ""
+	}
+	plan, err := rp.planAnew(ctx, ref, c, as)
+	return plan.Preview, err
 }
 
 // previewResolve says what [Repairs.Resolve] would do.
@@ -132,28 +159,20 @@ func (rp *Repairs) preview(ctx context.Context, c history.Change, req api.Foreca
 		return rp.trees.PreviewTerminate(ctx, c, f)
 	}
 	if c.Action == history.Rewind && preview.Fits(c, f) {
+		if f.Rewind.Plan == nil && f.Instance.Status != history.Failed { // its leader has the previous release
+			return history.Preview{Refusal: preview.Sentences(local.ErrNeedsUpgrade.Error())}, nil
+		}
 		plan, err := preview.Rewind(ctx, f, c.Undone, c.Guard, rp.rewindSource())
+		if text := preview.Refusal(c, api.Forecast{Instance: f.Instance}); text != "" && plan.Refusal != "" {
+			plan.Refusal, plan.ShortRefusal = text, "" // the plan has the steps to choose from
+		}
 		return plan.Preview, err
 	}
 	if text := preview.Refusal(c, f); text != "" {
 		return history.Preview{Refusal: text}, nil
 	}
-	switch {
-	case c.Action == history.Purge:
+	if c.Action == history.Purge {
 		return rp.trees.PreviewPurge(ctx, f.Instance, c.Recursive, rp.layouts.Hub(f.Instance.Ref.Hub).Archive != "")
-	case c.Action == history.Restart:
-		as := f.Instance.Ref.ID
-		if c.NewIDs {
-			as = ""
-		}
-		if again, err := rp.flow.ScheduledRuns().Check(ctx, f.Instance, as, false); err != nil {
-			return history.Preview{}, err
-		} else if again.Refusal != "" {
-			return history.Preview{Refusal: preview.Sentences(again.Refusal)}, nil
-		}
-		ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
-		defer cancel()
-		return rp.trees.PreviewRestart(ctx, f.Instance, c.NewIDs), nil
 	}
 	return preview.Of(c, f), nil
 }

@@ -1,7 +1,6 @@
 package manage
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,57 +75,6 @@ func (rp *Repairs) repairActivity(ctx context.Context, c history.Change, a api.P
 func (rp *Repairs) LetFail(ctx context.Context, req api.LetFailRequest) error {
 	_, err := route.LetFail.Invoke(ctx, rp.router, req)
 	return err
-}
-
-// RestartRequest starts an instance again, with its old input.
-type RestartRequest struct {
-	Instance api.InstanceRef
-	Run      api.Run
-	// As is the ID of the new instance. If it is that of the old one, the new one replaces it.
-	As        history.InstanceID
-	Execution history.ExecutionID
-	Identity  api.RequestIdentity
-}
-
-// Restart starts an instance again; see [leader.Leader.Origin]. An instance that has not ended can be
-// restarted only under another ID.
-//
-// The request takes effect once: the partition of the new instance remembers the start. If a copy of
-// the request comes after that, it reads what the first copy started, but starts nothing.
-func (rp *Repairs) Restart(ctx context.Context, req RestartRequest) (api.StartAnswer, error) {
-	inPlace := req.As == req.Instance.ID
-	origin := api.OriginRequest{Instance: req.Instance, Run: req.Run}
-	if inPlace {
-		origin.Run = "" // an earlier copy may have replaced that run; the start checks it
-	}
-	start, err := route.Origin.Invoke(ctx, rp.router, origin)
-	if err != nil {
-		return api.StartAnswer{}, err
-	}
-	start.Instance.ID, start.Execution, start.Identity = req.As, req.Execution, req.Identity
-	start.Replaces, start.Reuse = cmp.Or(req.Run, start.Replaces), api.DefaultReuse()
-	if !inPlace {
-		start.Replaces, start.Reuse = "", api.ReusePolicy{}
-	}
-	again, err := rp.askScheduleToReopen(ctx, req.Instance, req.As, false)
-	if err != nil {
-		return api.StartAnswer{}, err
-	}
-	var a api.StartAnswer
-	err = again.Do(ctx, req.Identity, func() (err error) {
-		if start.Scheduled = again.Scheduled; again.Refusal != "" {
-			start.Replaces = api.Run(req.Execution) // so only the repetition of a start succeeds
-		}
-		a, err = rp.runs.StartInstance(ctx, start)
-		switch {
-		case again.Refusal != "" && (errors.Is(err, api.ErrReplaced) || errors.Is(err, api.ErrNotFound)):
-			err = &scheduleError{again.Refusal, api.ErrNotEnded}
-		case inPlace && errors.Is(err, api.ErrExists):
-			err = fmt.Errorf("%w; restart it under a new ID, or terminate it first", api.ErrNotEnded)
-		}
-		return err
-	})
-	return a, err
 }
 
 // RetryNow lets the next attempt of an activity begin now. It returns when that is committed.

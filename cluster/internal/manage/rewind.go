@@ -76,7 +76,7 @@ func (rp *Repairs) planRewind(ctx context.Context, ref api.InstanceRef, choice h
 func (rp *Repairs) rewindSource() preview.Source {
 	return preview.Source{
 		Forecast: rp.forecast, Notes: rp.replaySagaNotes, UndoneAbove: rp.undoneByAncestors, WentOnAbove: rp.ancestorThatContinued,
-		Displacement: rp.queueRefusal, Schedules: rp.flow.ScheduledRuns(),
+		Displacement: rp.queueRefusal, HasSaga: rp.hasSaga, Schedules: rp.flow.ScheduledRuns(),
 	}
 }
 

@@ -346,7 +346,7 @@ func TestForkWaitsForNoOvertakenEvent(t *testing.T) {
 		readsAllMail(w, ref, 2<<20)
 		for event := int64(24); event < 50; event++ { // at some of these, the code waits for the next letter
 			fork := api.InstanceRef{Hub: ref.Hub, ID: history.InstanceID(fmt.Sprint("fork-", event))}
-			_, err := n.Fork(w.within(time.Minute), cluster.ForkRequest{
+			_, err := n.Fork(w.within(time.Minute), cluster.AnewRequest{
 				Instance: ref, Undone: allowRepeats, Event: event, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032x", event)),
 				Identity: api.RequestIdentity{ID: string(fork.ID), Sent: time.Now()},
 			})

@@ -52,7 +52,7 @@ func (s *shop) taxing(name string, rules rules, bankIsUp *atomic.Bool) *testGoWo
 func (s *shop) forkAfterFirstTurn(ref api.InstanceRef, via string, rules rules) api.InstanceRef {
 	s.t.Helper()
 	fork := api.InstanceRef{Hub: ref.Hub, ID: ref.ID + history.InstanceID(via)}
-	req := cluster.ForkRequest{Instance: ref, Event: 5, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%.16x", sha256.Sum256([]byte(fork.ID))))}
+	req := cluster.AnewRequest{Instance: ref, Event: 5, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%.16x", sha256.Sum256([]byte(fork.ID))))}
 	req.Undone = req.Undone.AllowRepeats()
 	if rules == newRules {
 		req.Event++ // the record of its rules

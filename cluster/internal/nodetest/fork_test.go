@@ -75,7 +75,7 @@ func TestForkThroughACrash(t *testing.T) {
 		}
 		first := idsOf("original")
 		fork := func(id string, event int64) (int64, error) {
-			return a.Fork(c.within(time.Minute), cluster.ForkRequest{
+			return a.Fork(c.within(time.Minute), cluster.AnewRequest{
 				Instance: api.InstanceRef{Hub: "default", ID: "original"}, Undone: allowRepeats, Event: event, As: history.InstanceID(id),
 				Execution: history.ExecutionID(fmt.Sprintf("%032x", id)), Identity: api.RequestIdentity{ID: "fork " + id, Sent: time.Now()},
 			})
@@ -130,7 +130,7 @@ func TestForkRepeatedAfterPurge(t *testing.T) {
 			t.Fatal(err)
 		}
 		const sleeps = 12
-		req := cluster.ForkRequest{Instance: original.Instance, Undone: allowRepeats, Event: sleeps, As: "fork", Execution: "f", Identity: api.RequestIdentity{ID: "r", Sent: time.Now()}}
+		req := cluster.AnewRequest{Instance: original.Instance, Undone: allowRepeats, Event: sleeps, As: "fork", Execution: "f", Identity: api.RequestIdentity{ID: "r", Sent: time.Now()}}
 		if _, err := a.Fork(c.within(time.Minute), req); err != nil {
 			t.Fatal(err)
 		}
@@ -165,7 +165,7 @@ func TestPurgeFork(t *testing.T) {
 			t.Fatal(err)
 		}
 		wait("original")
-		for _, req := range []cluster.ForkRequest{
+		for _, req := range []cluster.AnewRequest{
 			{Instance: ref("original"), Undone: allowRepeats, Event: 7, As: "fork", Execution: "f"}, // it waits for the first of four children
 			{Instance: ref("fork"), Undone: allowRepeats, Event: 13, As: "second", Execution: "s"},  // for the second one
 		} {

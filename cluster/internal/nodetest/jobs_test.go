@@ -114,8 +114,8 @@ func TestJobActions(t *testing.T) {
 			{history.Change{Action: history.Suspend, Reason: "a check"}, history.Running, map[string]int64{"Suspended": count}},
 			{history.Change{Action: history.Resume}, history.Suspended, map[string]int64{"Running": count}},
 			{history.Change{Action: history.Terminate, Reason: "enough"}, history.Running, map[string]int64{"Terminated": count}},
-			{history.Change{Action: history.Restart}, history.Terminated, map[string]int64{"Running": count}},
-			{history.Change{Action: history.Restart, NewIDs: true}, history.Running, map[string]int64{"Running": 2 * count}},
+			{history.Change{Action: history.Restart, Undone: allowRepeats}, history.Terminated, map[string]int64{"Running": count}},
+			{history.Change{Action: history.Restart, NewIDs: true, Undone: allowRepeats}, history.Running, map[string]int64{"Running": 2 * count}},
 			{history.Change{Action: history.Cancel, Reason: "enough"}, history.Running, map[string]int64{"Canceled": 2 * count}},
 			{history.Change{Action: history.Purge}, history.Canceled, map[string]int64{}},
 		} {
@@ -262,7 +262,7 @@ func TestJobWaitsForLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second) // a job changes instances that were created before it
-		r := manage.JobRequest{ID: "job", Execution: "x", Hub: hub, Change: history.Change{Action: history.Restart}, Identity: api.RequestIdentity{ID: "job", Sent: time.Now()}}
+		r := manage.JobRequest{ID: "job", Execution: "x", Hub: hub, Change: history.Change{Action: history.Restart, Undone: allowRepeats}, Identity: api.RequestIdentity{ID: "job", Sent: time.Now()}}
 		if _, err := n.StartJob(w.within(time.Minute), r); err != nil {
 			t.Fatal(err)
 		}

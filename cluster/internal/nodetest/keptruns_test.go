@@ -224,7 +224,7 @@ func TestAForkInABackOffStaysWithTheCanary(t *testing.T) {
 		s.canary("v2", 0, false)
 		bankIsUp.Store(true)
 		fork := api.InstanceRef{Hub: ref.Hub, ID: "fork"}
-		req := cluster.ForkRequest{Instance: ref, Event: 9, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032d", 1))}
+		req := cluster.AnewRequest{Instance: ref, Event: 9, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032d", 1))}
 		req.Undone = req.Undone.AllowRepeats()
 		if _, err := s.liveNode().Fork(s.within(time.Minute), req); err != nil {
 			t.Fatal(err)

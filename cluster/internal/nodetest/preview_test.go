@@ -259,7 +259,7 @@ func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
 		each := func(f func(id, plot string, c history.Change)) {
 			for i, plot := range []string{"waits", "waits", "fails", "completes"} {
 				for _, action := range history.JobActions() {
-					if action == history.RetryNow || action == history.Resolve { // they are for activities
+					if action == history.RetryNow || action == history.Resolve || action == history.Fork { // they are for activities, or change no instance
 						continue
 					}
 					c := history.Change{Action: action}
@@ -308,7 +308,7 @@ func TestPreviewConsequences(t *testing.T) {
 		w.preview("locks", history.Change{Action: history.Raise}, `It waits for the event "item"`)
 		w.preview("locks", history.Change{Action: history.Raise, Event: "Item"}, "and gets it")
 		w.preview("locks", history.Change{Action: history.Raise, Event: "itme"}, "does not wait")
-		w.preview("locks", history.Change{Action: history.Restart, NewIDs: true}, "both do the same work")
+		w.preview("locks", history.Change{Action: history.Restart, NewIDs: true, Undone: allowRepeats}, "both do the same work")
 		w.preview("back-off", history.Change{Action: history.Cancel}, "1 pending activity is canceled")
 		w.preview("waiting parent", history.Change{Action: history.Terminate}, "1 sub-orchestration runs on")
 		w.preview("waiting parent", history.Change{Action: history.Terminate, Recursive: true}, "1 sub-orchestration is terminated")

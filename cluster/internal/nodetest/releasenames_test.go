@@ -163,6 +163,21 @@ func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
 	})
 }
 
+func TestAForkShowsTheReleasesThatMadeItsResults(t *testing.T) {
+	withPlainNodes(t, func(t *testing.T, w *testCluster) {
+		w.exporter("v1", bindExportRun)
+		old := w.exporter("v2", bindExportStep)
+		startExports(w, "works")
+		old.stop()
+		in := w.status(w.nodes["n3"], refOf("works"))
+		req := cluster.AnewRequest{Instance: in.Ref, Event: in.HistoryEvents, Undone: allowRepeats, As: "fork", Execution: "0f", Identity: requestNow("fork")}
+		if _, err := w.nodes["n3"].Fork(w.within(time.Minute), req); err != nil {
+			t.Fatal(err)
+		}
+		countsForRelease(w, "v2", 2)
+	})
+}
+
 func TestARunKeepsTheReleasesOfItsEarlierTurns(t *testing.T) {
 	for next, want := range map[string]string{"v3": "Completed v3[bad]", strings.Repeat("0a", 16): "Completed 0a0a0a0a0a0a[bad]"} {
 		withPlainNodes(t, func(t *testing.T, w *testCluster) {

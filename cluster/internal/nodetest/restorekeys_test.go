@@ -297,7 +297,7 @@ func TestRunsWithOneIDShareNoKeys(t *testing.T) {
 		each("continue as new", func(id string) { begin(id); p.send(n, id, "next") })
 		each("a restart", func(id string) {
 			ref := entityRef(history.InstanceID(id))
-			if _, err := n.Restart(w.within(time.Minute), cluster.RestartRequest{Instance: ref, As: ref.ID, Execution: history.ExecutionID(rand.Text()), Identity: requestNow(rand.Text())}); err != nil {
+			if _, err := n.Restart(w.within(time.Minute), cluster.AnewRequest{Undone: allowRepeats, Instance: ref, As: ref.ID, Execution: history.ExecutionID(rand.Text()), Identity: requestNow(rand.Text())}); err != nil {
 				t.Fatal(err)
 			}
 		})

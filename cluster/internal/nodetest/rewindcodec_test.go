@@ -328,7 +328,7 @@ func TestRewindAndForkThroughACrash(t *testing.T) {
 			}
 		}
 		w.codec.newest.Add(1)
-		fork := cluster.ForkRequest{Instance: ref, Undone: allowRepeats, Event: int64(last), As: "fork", Execution: startOf("", "fork", nil).Execution, Identity: requestNow("fork")}
+		fork := cluster.AnewRequest{Instance: ref, Undone: allowRepeats, Event: int64(last), As: "fork", Execution: startOf("", "fork", nil).Execution, Identity: requestNow("fork")}
 		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); err != nil {
 			t.Fatal(err)
 		}

@@ -67,7 +67,7 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 		}
 		ends(history.Failed)
 		changed.Store(true)
-		fork := cluster.ForkRequest{Instance: ref, Event: 7, As: "try", Execution: "0f", Identity: requestNow("f")}
+		fork := cluster.AnewRequest{Instance: ref, Event: 7, As: "try", Execution: "0f", Identity: requestNow("f")}
 		rewind("", api.ErrNotRewindable)
 		rewind(history.RedoUndone, api.ErrNotRewindable)
 		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); !errors.Is(err, api.ErrNotForkable) {

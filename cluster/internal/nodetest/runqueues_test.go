@@ -205,7 +205,7 @@ func TestAcceptedRunsWithAMisspeltKeyGoOn(t *testing.T) {
 		p.decide(p.next(), endAction(history.Completed, "1"))
 		w.endsAs(ref, history.Completed, "1")
 
-		if _, err := w.nodes["n1"].Restart(w.within(time.Minute), cluster.RestartRequest{Instance: ref, As: ref.ID, Execution: "again"}); err != nil {
+		if _, err := w.nodes["n1"].Restart(w.within(time.Minute), cluster.AnewRequest{Undone: allowRepeats, Instance: ref, As: ref.ID, Execution: "again"}); err != nil {
 			t.Fatal(err)
 		}
 		p.decide(p.next(), endAction(history.Completed, "2"))

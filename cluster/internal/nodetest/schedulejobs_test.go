@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-var restartAsCopy = history.Change{Action: history.Restart, NewIDs: true}
+var restartAsCopy = history.Change{Action: history.Restart, NewIDs: true, Undone: allowRepeats}
 
 // busySchedule returns the first run of a schedule whose second run has just begun.
 func busySchedule(w *testCluster, t *testing.T, takes time.Duration) (*testNode, api.InstanceRef) {

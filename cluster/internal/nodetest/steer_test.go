@@ -51,7 +51,7 @@ func TestSteerThroughACrash(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // of the bubble's time
 		statusIs(history.Suspended)
-		again := cluster.RestartRequest{Instance: ref, As: ref.ID, Execution: "x2", Identity: sent("r")}
+		again := cluster.AnewRequest{Undone: allowRepeats, Instance: ref, As: ref.ID, Execution: "x2", Identity: sent("r")}
 		if _, err := w.nodes["a"].Restart(w.within(time.Minute), again); !errors.Is(err, api.ErrNotEnded) {
 			t.Errorf("restart of a live instance: %v", err)
 		}
@@ -62,7 +62,7 @@ func TestSteerThroughACrash(t *testing.T) {
 			t.Fatalf("the instance ended as %v, %v", in.Status, err)
 		}
 		for _, as := range []history.InstanceID{"order", "copy"} {
-			req := cluster.RestartRequest{Instance: ref, As: as, Execution: "first-" + history.ExecutionID(as), Identity: sent("r-" + string(as))}
+			req := cluster.AnewRequest{Undone: allowRepeats, Instance: ref, As: as, Execution: "first-" + history.ExecutionID(as), Identity: sent("r-" + string(as))}
 			for _, node := range []string{"a", "b"} { // the second time, another node gets the request again
 				a, err := w.nodes[node].Restart(w.within(time.Minute), req)
 				if err != nil || a.Execution != "first-"+history.ExecutionID(as) || !a.Started {

@@ -112,12 +112,12 @@ func TestIndexFollowsEveryNewRun(t *testing.T) {
 		}
 		ref := w.launch(a, startOf(staged.Name(), "first", 0))
 		finds(nil, map[string]int64{"round=2": 1, "failed=true": 1})
-		_, err := a.Fork(ctx, cluster.ForkRequest{Instance: ref, Undone: allowRepeats, Event: 4, As: "fork", Execution: "0f"})
+		_, err := a.Fork(ctx, cluster.AnewRequest{Instance: ref, Undone: allowRepeats, Event: 4, As: "fork", Execution: "0f"})
 		finds(err, map[string]int64{"round=2": 2, "failed=true": 2})
 		repaired.Store(true)
 		finds(a.Rewind(ctx, api.RewindRequest{Instance: ref}), map[string]int64{"round=2": 2, "failed=true": 1, "failed=false": 1})
 		ref.ID = "fork"
-		_, err = a.Restart(ctx, cluster.RestartRequest{Instance: ref, As: ref.ID, Execution: "1f", Identity: requestNow("restart")})
+		_, err = a.Restart(ctx, cluster.AnewRequest{Undone: allowRepeats, Instance: ref, As: ref.ID, Execution: "1f", Identity: requestNow("restart")})
 		finds(err, map[string]int64{"round=2": 2, "failed=false": 2})
 	})
 }

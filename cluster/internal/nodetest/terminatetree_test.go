@@ -299,7 +299,7 @@ func TestTerminateTreeAfterRestarts(t *testing.T) {
 			for i := range restarts {
 				err := a.Terminate(w.within(time.Minute), api.TerminateRequest{Instance: refOf("root")})
 				if err == nil {
-					_, err = a.Restart(w.within(time.Minute), cluster.RestartRequest{Instance: refOf("root"), As: "root", Execution: history.ExecutionID(fmt.Sprint("again", i))})
+					_, err = a.Restart(w.within(time.Minute), cluster.AnewRequest{Undone: allowRepeats, Instance: refOf("root"), As: "root", Execution: history.ExecutionID(fmt.Sprint("again", i))})
 				}
 				if err != nil {
 					t.Fatal(err)

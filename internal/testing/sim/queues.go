@@ -147,9 +147,9 @@ func (c *client) queueRequest() func(context.Context, caller, api.RequestIdentit
 		case 4, 5:
 			err = node.Rewind(ctx, api.RewindRequest{Instance: own, Identity: who})
 		case 6:
-			_, err = node.Restart(ctx, cluster.RestartRequest{Instance: own, As: own.ID, Execution: execution, Identity: who})
+			_, err = node.Restart(ctx, cluster.AnewRequest{Undone: allowRepeats, Instance: own, As: own.ID, Execution: execution, Identity: who})
 		case 7, 8:
-			_, err = node.Fork(ctx, cluster.ForkRequest{Instance: some, Event: forkAt, Undone: allowRepeats, As: own.ID, Execution: execution, Identity: who})
+			_, err = node.Fork(ctx, cluster.AnewRequest{Instance: some, Event: forkAt, Undone: allowRepeats, As: own.ID, Execution: execution, Identity: who})
 		case 9, 10:
 			_, err = node.ChangeQueue(ctx, "sim", change, who)
 		case 11, 12, 13:

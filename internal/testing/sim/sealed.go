@@ -285,7 +285,7 @@ func (c *client) forkAt(of api.InstanceRef, place int) (api.InstanceRef, error) 
 	if err != nil {
 		return of, err
 	}
-	req := cluster.ForkRequest{Instance: of, Undone: allowRepeats, Execution: c.newExecution(), Identity: c.identity()}
+	req := cluster.AnewRequest{Instance: of, Undone: allowRepeats, Execution: c.newExecution(), Identity: c.identity()}
 	req.As = history.InstanceID(fmt.Sprintf("%s-fork%d", of.ID, place))
 	req.Event = 1 + int64(slices.IndexFunc(events, func(e history.Event) bool {
 		var s sealedStep

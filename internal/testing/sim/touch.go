@@ -18,11 +18,11 @@ import (
 type manager interface {
 	Suspend(context.Context, api.SuspendRequest) error
 	Resume(context.Context, api.ResumeRequest) error
-	Restart(context.Context, cluster.RestartRequest) (api.StartAnswer, error)
+	Restart(context.Context, cluster.AnewRequest) (api.StartAnswer, error)
 	Purge(ctx context.Context, req api.PurgeRequest, children bool) (int64, error)
 	Rewind(context.Context, api.RewindRequest) error
 	Preview(context.Context, api.InstanceRef, history.Change) (history.Preview, error)
-	Fork(context.Context, cluster.ForkRequest) (int64, error)
+	Fork(context.Context, cluster.AnewRequest) (int64, error)
 	RetryNow(context.Context, api.RetryNowRequest) error
 	Resolve(context.Context, api.ResolveRequest) error
 	Instances(context.Context, cluster.InstancesQuery) (cluster.InstancesList, error)
@@ -123,7 +123,7 @@ func (c *client) operate(ref api.InstanceRef, in asked) answered {
 			return err
 		case actRestart:
 			execution = tried(execution)
-			_, err := node.Restart(ctx, cluster.RestartRequest{Instance: ref, As: ref.ID, Execution: execution, Identity: identity})
+			_, err := node.Restart(ctx, cluster.AnewRequest{Undone: allowRepeats, Instance: ref, As: ref.ID, Execution: execution, Identity: identity})
 			return err
 		case actTerminate:
 			return node.Terminate(ctx, api.TerminateRequest{Instance: ref, Identity: identity})

@@ -38,7 +38,7 @@ func ObjectionsOf(err error) []history.Objection {
 	if err == nil {
 		return nil
 	}
-	return []history.Objection{history.ObjectionTooLarge}
+	return []history.Objection{history.ObjectionImpossible}
 }
 
 // add names a further reason, unless its text is empty. One option overrules them all.

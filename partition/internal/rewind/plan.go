@@ -76,16 +76,16 @@ func (w *Plan) Settle(e Earlier) error {
 	if w.WaitsAgain != nil {
 		w.WaitsAgain.Outcome = nil
 	}
-	r.add(history.ObjectionCanceled, w.whyCanceled())
+	r.add(history.ObjectionRepeats, w.whyCanceled())
 	// The first objections need each try with its own outcome.
-	r.add(history.ObjectionInterrupted, w.whyInterrupted())
-	r.add(history.ObjectionUnanswered, w.whyUnanswered())
+	r.add(history.ObjectionRepeats, w.whyInterrupted())
+	r.add(history.ObjectionRepeats, w.whyUnanswered())
 	w.joinTries(e.Tries)
 	w.skipRetried()
 	w.keepSettled()
 	w.settleLocals()
 	w.Unrepeatable, w.earlier = w.unrepeatableSteps(), e.Marks
-	r.add(history.ObjectionAtMostOnce, w.whyUnrepeatable())
+	r.add(history.ObjectionRepeats, w.whyUnrepeatable())
 	if w.markSteps(); r.codes == nil {
 		return nil
 	}

@@ -68,12 +68,12 @@ func RefuseUndone(all []*Undo, choice history.Undone) error {
 	for _, u := range all {
 		switch {
 		case len(u.Tries) == 0:
-			return Refuse(history.ObjectionKeepOnly, "a saga has undone %q with a function that does not say what must run again; %s", u.Step, keepOrRestart)
+			return Refuse(history.ObjectionUndone, "a saga has undone %q with a function that does not say what must run again; %s", u.Step, keepOrRestart)
 		case u.OwnKeys:
-			return Refuse(history.ObjectionKeepOnly, "a saga with OwnKeys has undone %s, and the service would ignore a redo as a duplicate; "+
+			return Refuse(history.ObjectionUndone, "a saga with OwnKeys has undone %s, and the service would ignore a redo as a duplicate; "+
 				"start an orchestration with a new key, or restore the effects by hand and use --undone keep", u.Step)
 		case !u.isDone():
-			return Refuse(history.ObjectionKeepOnly, "a saga may have undone %s, but the outcome is unknown; check that, and then %s", u.Step, keepOrRestart)
+			return Refuse(history.ObjectionUndone, "a saga may have undone %s, but the outcome is unknown; check that, and then %s", u.Step, keepOrRestart)
 		}
 	}
 	if choice.Choice() == history.RedoUndone {

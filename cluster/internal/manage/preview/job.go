@@ -33,7 +33,7 @@ func Job(f JobFacts) []string {
 	}
 	s.add("It runs as a job in the cluster, also after you leave. You can stop it, but not undo it.")
 	s.addIf(f.Change.Recursive, "The number leaves out their children, which are changed even if they do not match.")
-	s.addIf(f.Change.Action == history.Restart && !f.Change.NewIDs, "The new runs replace the old ones, whose results and histories are deleted.")
+	s.addIf(f.Change.Action == history.Restart && !f.Change.NewIDs, "The new runs replace the old ones, whose histories stay readable as earlier executions.")
 	s.addIf(f.Skipped > 0 && f.Change.Action == history.LetFail, "%d of the %d that fit the filters would be skipped, because they are not parked for a panic.", f.Skipped, f.Matched)
 	s.addIf(f.Skipped > 0 && f.Change.Action == history.Purge,
 		`%d of the %d that fit the filters would stay until you dismiss their steps to check. To list them, filter by what waits for "check".`, f.Skipped, f.Matched)
@@ -87,7 +87,7 @@ func (s *consequences) ofRewinds(f JobFacts) {
 		s.addIf(o != history.ObjectionUndone, "%d of them would be refused. %s", n.Objections[o], "For example, "+n.Examples[o])
 	}
 	s.addIf(n.NeedRepeats > 0, "In all, %d of them would be refused unless you allow repeats.", n.NeedRepeats)
-	s.addIf(n.Undone > 0 || partly && !f.Change.OnlyDecides(f.Filter), "A saga has undone steps in %d of them. The rewind is refused for %d of these. %s",
-		n.Undone, n.Refused, rewindways.UndoneText(f.Change.Undone))
+	s.addIf(n.Undone > 0 || partly && f.Change.Action != history.Restart && !f.Change.OnlyDecides(f.Filter), "A saga has undone steps in %d of them. The %s is refused for %d of these. %s",
+		n.Undone, f.Change.Action, n.Refused, rewindways.UndoneText(f.Change.Undone))
 	s.addIf(f.Change.Undone.AllowsRepeats(), repeatsAllowed)
 }

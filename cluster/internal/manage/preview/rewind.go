@@ -35,6 +35,8 @@ type Source struct {
 	WentOnAbove func(context.Context, api.Instance) (above history.InstanceID, clause string, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, api.Instance, history.QueueAge) (string, error)
+	// HasSaga reports whether the code of an instance has registered an undo, or nobody can tell.
+	HasSaga func(context.Context, api.InstanceRef) (bool, error)
 	// Schedules is asked only about a run of a schedule.
 	Schedules scheduled.Runs
 }
@@ -54,6 +56,8 @@ type RewindPlan struct {
 	Reopening scheduled.Reopening
 	// Reached are the instances below it that are rewound, too. KeptFailed are the children whose failures their parents keep.
 	Reached, KeptFailed []history.InstanceID
+	// Events is how many a fork gets.
+	Events int64
 }
 
 // Rewind returns the plan of a rewind. It reads each child that the rewind reaches; after the first objection,
@@ -62,11 +66,20 @@ func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard
 	if claims(root) {
 		return RewindPlan{Preview: withShortRefusal(ofDecisions(root, guard), root.Obstacle)}, nil
 	}
-	t := rewoundTree{from: from, choice: choice, guard: guard}
-	req := api.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice, Guard: guard}
-	if err := t.addRoot(ctx, req, root); err != nil {
+	t := rewoundTree{from: from, action: history.Rewind, choice: choice, guard: guard}
+	if err := t.addRoot(ctx, t.request(root), root); err != nil {
 		return RewindPlan{}, err
 	}
+	return t.finish(ctx, root)
+}
+
+func (t *rewoundTree) request(root api.Forecast) api.ForecastRequest {
+	return api.ForecastRequest{Instance: root.Instance.Ref, Action: t.action, Undone: t.choice, Guard: t.guard}
+}
+
+// finish reads the children, and returns the plan.
+func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan, error) {
+	req := t.request(root)
 	for t.hasUnread() && t.out.Refusal == "" {
 		if err := t.addNext(ctx, req); err != nil {
 			return RewindPlan{}, err
@@ -80,7 +93,11 @@ func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard
 	if t.sum.MoreChildren += len(t.sum.Children) - t.read; t.sum.MoreChildren > 0 {
 		t.plan.Unused = nil // they may apply to the others
 	}
-	t.checkKeptResults()
+	if t.action == history.Rewind {
+		t.checkKeptResults()
+	} else if t.sum.MoreChildren > 0 && t.out.Refusal == "" {
+		t.addUnread(fmt.Sprintf("%d of its sub-orchestrations were not read", t.sum.MoreChildren))
+	}
 	stepnames.Shorten(&t.plan.Plan)
 	again := t.out.Reopening
 	if t.out.Refusal != "" {
@@ -96,6 +113,10 @@ func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard
 		p.Preview = withShortRefusal(p.Preview, p.Found.Refusal)
 		return p, nil
 	}
+	if t.action != history.Rewind {
+		p.Consequences, p.Incomplete = t.consequencesAnew(root.Instance), t.unread != ""
+		return p, nil
+	}
 	p.Consequences, p.RunsAgain, p.MoreRunAgain = t.consequences(root.Instance), t.sum.Reruns, t.sum.Activities-len(t.sum.Reruns)
 	p.Incomplete = t.sum.MoreChildren > 0 || t.purged > 0
 	return p, nil
@@ -104,6 +125,8 @@ func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard
 // rewoundTree adds up the forecasts of an instance and those below it.
 type rewoundTree struct {
 	from   Source
+	action history.Action
+	as     history.InstanceID // of a restart or a fork; empty: a random one
 	choice history.Undone
 	guard  *history.Guard
 	missed []history.InstanceID // those that have dropped events
@@ -117,6 +140,7 @@ type rewoundTree struct {
 	// These count children by what happens to them.
 	running, purged, refused int
 	firstRefusal             string
+	unread                   string // the first reason why the plan of a restart or a fork lacks steps
 	// repeats counts the objections that the permission to repeat work would overrule, if the refusal begins with one.
 	repeats int
 }
@@ -219,11 +243,14 @@ func (t *rewoundTree) checkKeptResults() {
 	}
 }
 
-func (t *rewoundTree) askSchedule(ctx context.Context, in api.Instance) error {
-	if !in.Status.Ended() { // for its schedule, it just runs on
-		return nil
+func (t *rewoundTree) askSchedule(ctx context.Context, in api.Instance) (err error) {
+	var r scheduled.Reopening
+	switch avoidRepeats := !t.choice.AllowsRepeats(); {
+	case t.action != history.Rewind: // a restart reads the last result again
+		r, err = t.from.Schedules.Check(ctx, in, t.as, avoidRepeats && t.action == history.Fork)
+	case in.Status.Ended(): // otherwise it just runs on for its schedule
+		r, err = t.from.Schedules.CheckRewind(ctx, in, avoidRepeats)
 	}
-	r, err := t.from.Schedules.CheckRewind(ctx, in, !t.choice.AllowsRepeats())
 	t.out.Reopening, t.out.Found.Scheduled = r, r.Scheduled != nil
 	if r.Refusal != "" && r.Objection != history.ObjectionOverlap {
 		t.refuse(r.Refusal, r.Objection)
@@ -294,7 +321,11 @@ func (t *rewoundTree) hasUnread() bool { return t.read < len(t.sum.Children) && 
 func (t *rewoundTree) addNext(ctx context.Context, req api.ForecastRequest) error {
 	child := t.sum.Children[t.read]
 	req.Instance.ID, req.Child, req.Guard = child.ID, &child, t.guard.ForChildren()
-	if err := t.addChild(ctx, req); err != nil {
+	add := t.addChild
+	if t.action != history.Rewind {
+		add = t.addRestartedChild
+	}
+	if err := add(ctx, req); err != nil {
 		return fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
 	}
 	t.read++

@@ -9,10 +9,9 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
-	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
-// Of returns the preview of a change for which the forecast has all facts. [Purge], [Restart] and [Rewind] need more.
+// Of returns the preview of a change for which the forecast has all facts. [Purge], [Rewind] and [Anew] need more.
 func Of(c history.Change, f api.Forecast) history.Preview {
 	var s consequences
 	switch c.Action {
@@ -53,11 +52,16 @@ func Refusal(c history.Change, f api.Forecast) string {
 		return fmt.Sprintf("It is suspended with its ancestor %q. Resume that.", holderAbove(f.Instance))
 	case c.Action == history.Purge && len(f.Instance.ToCheck) > 0:
 		return "It has steps to check: " + history.DescribeSteps(f.Instance.ToCheck) + ". Deal with them and dismiss them first."
+	case c.Action == history.Fork && f.Instance.OnWorker:
+		return Sentences(OnWorker)
 	case f.Obstacle != "":
 		return Sentences(f.Obstacle)
 	}
 	return ""
 }
+
+// OnWorker says why a run of an SDK cannot be forked.
+const OnWorker = "it runs on a worker, and SDKs derive IDs in the history from the instance ID; restart it under a new ID instead"
 
 // statusRefusal says why an action does not fit a status.
 func statusRefusal(action history.Action, status history.Status) string {
@@ -168,43 +172,6 @@ func (s *consequences) ofRaise(f api.Forecast, c history.Change) {
 		s.add("If the event has no data, Go code that expects data skips it.")
 	}
 	s.add("Go code skips data of the wrong type; other code may fail. A rewind does not take the event back.")
-}
-
-// RestartFacts are what the preview of a restart has found in the histories of a tree.
-type RestartFacts struct {
-	NewID      bool
-	AtMostOnce stepnames.List // activities with that option that have or may have acted
-	Incomplete bool           // not all histories were read
-}
-
-// Restart returns the preview of a restart.
-func Restart(in api.Instance, f RestartFacts) history.Preview {
-	var s consequences
-	s.add("%q starts from the beginning, with the same input. If it has continued as new, that applies only to its last execution.", in.Name)
-	s.add("All activities run again, also those that succeeded. They get new idempotency keys. AtMostOnce does not prevent that.")
-	if len(f.AtMostOnce) > 0 {
-		s.add("These activities are to run at most once, and have had or may have had their effect: %s.", f.AtMostOnce)
-	}
-	if f.Incomplete {
-		s.add("The preview could not read all histories of this run and its sub-orchestrations, so it may miss activities with AtMostOnce.")
-	}
-	switch {
-	case !f.NewID && in.KeptForCheck:
-		s.add("The new instance replaces this one, and inherits its steps to check with their histories. The result is deleted.")
-	case !f.NewID:
-		s.add("The new instance replaces this one, whose result and history are deleted.")
-	case in.Status.Ended():
-		s.add("The new instance gets another ID. This one stays as it is.")
-	default:
-		s.add("The new instance gets another ID. This one has not ended, so both do the same work.")
-	}
-	if !f.NewID {
-		s.count(history.CountUntakenEvents(in.Untaken), "1 event that its code has not taken becomes a dropped event. No run gets it.",
-			"%d events that its code has not taken become dropped events; of very many, some are only counted. No run gets them.")
-		s.add("Send the events and updates that it needs again. They may have their old message IDs.")
-	}
-	s.ifChild(in, "Its parent %q does not get the new result.")
-	return history.Preview{Consequences: s, Incomplete: f.Incomplete}
 }
 
 func (s *consequences) ofRetry(f api.Forecast) {

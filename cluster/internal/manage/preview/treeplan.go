@@ -37,7 +37,7 @@ func (p *treePlan) addChild(child *history.Plan) {
 // correct changes the step of a child that is not rewound after all. Its parent could not know that.
 func (p *treePlan) correct(child history.InstanceID, fate history.StepFate, reason history.StepReason) {
 	for i := range p.Steps {
-		if s := &p.Steps[i]; s.Target == child && s.Reason == history.ReasonRewound {
+		if s := &p.Steps[i]; s.Target == child && (s.Reason == history.ReasonRewound || !p.Guarded && s.Reason == history.ReasonNewKey) {
 			if s.Fate, s.Reason = fate, reason; reason == history.ReasonResultKept {
 				s.Before, s.Failure = history.WasCompleted, ""
 			}

@@ -131,7 +131,7 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 		}
 		noteConsequences(p, job)
 	}
-	if actions.Of(change.Action).Undone {
+	if actions.Of(change.Action).Rewinds {
 		if err := checkPlans(ctx, p, c, filter, change); err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 	if m.watchJob != nil {
 		report = m.watchJob(ctx, filter)
 	}
-	id, matched, err := c.StartJob(ctx, filter, change, confirmed, client.RepeatAllSteps()) // "reprise restart" has asked for its flag
+	id, matched, err := c.StartJob(ctx, filter, change, confirmed)
 	if errors.Is(err, client.ErrUnconfirmed) {
 		return fmt.Errorf("%w; look at them with --dry-run, and then repeat the command with --yes or --expect N", err)
 	}
@@ -199,7 +199,7 @@ func (m *many) confirm(ctx context.Context, p *cli.Program, c *client.Client, f 
 		return nil, err
 	case n == 0:
 		return client.Exactly(0), nil
-	case n <= maxUnasked && !actions.Of(action).Danger && action != history.Rewind:
+	case n <= maxUnasked && !actions.Of(action).Danger && !actions.Of(action).Rewinds:
 		return client.AnyNumber(), nil
 	default:
 		return client.AnyNumber(), m.consent.Ask(ctx, p, "%s %s%s", action, counted(n, "orchestration", "orchestrations"), detail)
@@ -209,7 +209,7 @@ func (m *many) confirm(ctx context.Context, p *cli.Program, c *client.Client, f 
 // previewJob asks what a job would do after the person has confirmed it.
 func previewJob(ctx context.Context, c *client.Client, f client.Filter, change client.Change, maxPlans int64) (api.JobPreview, error) {
 	return client.Do(ctx, c, api.PreviewJob, api.JobPreviewParams{
-		JobParams: api.JobParams{Filter: f, All: true, Change: change, AnyNumber: true, AllowRepeats: true}, MaxPlans: maxPlans,
+		JobParams: api.JobParams{Filter: f, All: true, Change: change, AnyNumber: true}, MaxPlans: maxPlans,
 	})
 }
 

@@ -78,26 +78,31 @@ func inputText(s history.PlannedStep, input history.Payload, target history.Inst
 }
 
 // waysText lists commands to choose from.
-func waysText(p *cli.Program, c *client.Client, id history.InstanceID, title string, ways []rewindways.Way) (text cli.Layout) {
+func (r rewind) waysText(id history.InstanceID, title string, ways []rewindways.Way) (text cli.Layout) {
 	if len(ways) > 0 {
 		text = cli.Sprintf("\n%s:\n", title)
 	}
 	for _, w := range ways {
 		when, flags := w.Advice()
-		text += cli.Sprintf("* %s:\n    %s\n", when, p.HintWith(c, "rewind", []string{string(id)}, flags))
+		if r.as != "" {
+			flags = append(flags, "--id="+string(r.as))
+		} else if r.change.NewIDs {
+			flags = append(flags, "--new-id")
+		}
+		text += cli.Sprintf("* %s:\n    %s\n", when, r.p.HintWith(r.c, string(r.change.Action), []string{string(id)}, flags))
 	}
 	return text
 }
 
 // decisionsText lists the decisions that could be added to a rewind.
-func decisionsText(p *cli.Program, c *client.Client, id history.InstanceID, change client.Change, plan *history.Plan) cli.Layout {
+func (r rewind) decisionsText(id history.InstanceID, change client.Change, plan *history.Plan) cli.Layout {
 	title := "It parks if it needs a decision. You can also decide beforehand, for all steps with a name"
 	if plan.Recorded {
 		title = "Other code would not help, because the history has the step that is held back. Decide for all steps with a name"
 	} else if plan.Stage == history.PlanParked {
 		title = "Deploy code that asks for the old steps again, or choose below. A choice applies to all steps with that name"
 	}
-	return waysText(p, c, id, title, rewindways.Way{Change: change}.Decisions(plan))
+	return r.waysText(id, title, rewindways.Way{Change: change}.Decisions(plan))
 }
 
 // warnUnused names the decisions of a rewind that have no effect.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"text/tabwriter"
 
-	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -15,16 +14,6 @@ import (
 // previewOne shows what a change would do to one instance.
 func previewOne(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, id string, change client.Change) error {
 	preview, err := c.Preview(ctx, history.InstanceID(id), change)
-	if err != nil {
-		return err
-	}
-	return showPreview(p, t, preview)
-}
-
-// previewRestart shows what a restart would do. as is the ID of the new instance, if the user has chosen one.
-func previewRestart(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, id, as string, random bool) error {
-	change := client.Change{Action: history.Restart, NewIDs: random}
-	preview, err := client.Do(ctx, c, api.PreviewChange, api.PreviewParams{ID: history.InstanceID(id), Change: change, NewID: history.InstanceID(as)})
 	if err != nil {
 		return err
 	}

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -16,10 +20,7 @@ import (
 
 // RewindCommand returns "reprise rewind".
 func RewindCommand(p *cli.Program) *cobra.Command {
-	var t cli.Target
-	var m many
-	change := client.Change{Action: history.Rewind}
-	cmd := &cobra.Command{
+	return rewindCommand(p, &cobra.Command{
 		Use:   "rewind ID | rewind FILTERS",
 		Short: "Run an orchestration again from its failure, or from any step",
 		Long: `Let an orchestration that has failed run on from before its failure. Results stay:
@@ -54,31 +55,50 @@ Only "reprise wait" waits for the end.`,
   reprise rewind order-42 --keep-failure card.charge
   reprise rewind --release v2 --from ask --drop approved --dry-run
   reprise rewind --waits-for decision --name order --ignore mail.send`,
-		Args: m.orID(cli.OneID, cli.NoArguments),
-	}
-	t.Flags(cmd)
+	})
+}
+
+// rewindCommand completes rewind, restart or fork. They differ in the choices that they take.
+func rewindCommand(p *cli.Program, cmd *cobra.Command) *cobra.Command {
+	var m many
+	r, flags := rewind{p: p, t: &cli.Target{}, change: client.Change{Action: history.Action(cmd.Name())}}, cmd.Flags()
+	cmd.Args = m.orID(cli.OneID, cli.NoArguments)
+	r.t.Flags(cmd)
 	m.flags(cmd)
-	cmd.Flags().StringVar(&change.Reason, "reason", "", "why; the history shows it")
-	undoneFlag(cmd, &change.Undone)
-	repeats := cmd.Flags().Bool("allow-repeats", false, "rewind even if a step may act twice, such as a call of an entity whose answer is lost")
-	guard := guardFlags(cmd)
-	patience := cmd.Flags().Duration("observe", 3*time.Second, "how long to wait for the outcome of the rewind; 0: not at all")
-	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) (err error) {
-		if *repeats {
-			change.Undone = change.Undone.AllowRepeats()
+	repeats := flags.Bool("allow-repeats", false, "go on even if a step may act twice")
+	names := rewindways.GuardNames()
+	switch r.change.Action {
+	case history.Rewind:
+		flags.StringVar(&r.change.Reason, "reason", "", "why; the history shows it")
+		flags.DurationVar(&r.patience, "observe", 3*time.Second, "how long to wait for the outcome of the rewind; 0: not at all")
+	case history.Restart:
+		names = nil
+		flags.StringVar((*string)(&r.as), "id", "", "`ID` of the new instance (default: that of the old one)")
+		flags.BoolVar(&r.change.NewIDs, "new-id", false, "give the new instance a random ID")
+	case history.Fork:
+		names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "from") && name != string(history.Redo) })
+		flags.StringVar((*string)(&r.as), "id", "", "`ID` of the fork (default: a random one)")
+		flags.IntVar(&r.event, "event", 0, "the `position` of the last event that the fork gets")
+	}
+	if len(names) > 0 {
+		flags.StringVar((*string)(&r.change.Undone), "undone", "", "the `choice` for steps that a saga has undone: redo or keep (default: refuse)")
+	}
+	guard := guardFlags(cmd, names)
+	cmd.RunE = r.t.Asks(func(ctx context.Context, c *client.Client, args []string) (err error) {
+		if r.c = c; *repeats {
+			r.change.Undone = r.change.Undone.AllowRepeats()
 		}
-		if change.Guard, err = guard(); err != nil {
+		if r.change.Guard, err = guard(); err != nil {
 			return cli.Usage("%w", err)
 		}
-		r := rewind{p, c, &t, change, *patience}
-		switch err := change.Undone.Validate(); {
+		switch err := r.checkFlags(cmd, args); {
 		case err != nil:
-			return cli.Usage("--undone: %w", err)
-		case *patience < 0:
-			return cli.Usage("--observe %v is negative", *patience)
+			return err
 		case len(args) == 0:
-			m.watchJob = r.watchJob
-			return m.change(ctx, p, c, &t, change)
+			if r.change.Action == history.Rewind {
+				m.watchJob = r.watchJob
+			}
+			return m.change(ctx, p, c, r.t, r.change)
 		case m.dryRun:
 			return r.preview(ctx, history.InstanceID(args[0]))
 		}
@@ -87,20 +107,41 @@ Only "reprise wait" waits for the end.`,
 	return cmd
 }
 
-// guardFlags adds the flags for the point and the decisions of a rewind. The result reads them.
-func guardFlags(cmd *cobra.Command) func() (*history.Guard, error) {
-	flags := cmd.Flags()
+// checkFlags refuses flags that do not go together, and makes --event the point.
+func (r *rewind) checkFlags(cmd *cobra.Command, args []string) error {
+	hasID, hasEvent := cmd.Flags().Changed("id"), cmd.Flags().Changed("event")
+	switch err := r.change.Undone.Validate(); {
+	case err != nil:
+		return cli.Usage("--undone: %w", err)
+	case r.patience < 0:
+		return cli.Usage("--observe %v is negative", r.patience)
+	case hasID && r.change.NewIDs:
+		return cli.Usage("--id and --new-id do not go together")
+	case len(args) == 0 && (hasID || hasEvent):
+		return cli.Usage("--id and --event are for one instance; with filters, restart takes --new-id, and fork takes --from")
+	case r.change.Action == history.Fork && (hasEvent == r.change.HasPoint() || hasEvent && r.event < 1):
+		return cli.Usage(`want either --from STEP or --event N, from 1; "reprise history" shows the steps, and the position of each event`)
+	case hasEvent:
+		r.change.Guard.From, r.change.Guard.Pick = strconv.Itoa(r.event), history.PickEvent
+	}
+	if hasID {
+		return history.ValidateOrchestrationID(r.as)
+	}
+	return nil
+}
+
+// guardFlags adds the flags for a point and for decisions. The result reads them.
+func guardFlags(cmd *cobra.Command, names []string) func() (*history.Guard, error) {
 	given := make(map[string][]string)
-	for _, name := range rewindways.GuardNames() {
-		note := func(value string) error {
+	for _, name := range names {
+		add := cmd.Flags().Func
+		if name == rewindways.WithParents {
+			add = cmd.Flags().BoolFunc
+		}
+		add(name, choiceHelp[history.Choice(name)], func(value string) error {
 			given[name] = append(given[name], value)
 			return nil
-		}
-		if name == rewindways.WithParents {
-			flags.BoolFunc(name, choiceHelp[history.Choice(name)], note)
-		} else {
-			flags.Func(name, choiceHelp[history.Choice(name)], note)
-		}
+		})
 	}
 	return func() (*history.Guard, error) {
 		return rewindways.ReadGuard(func(name string) []string { return given[name] }, "--")
@@ -129,44 +170,61 @@ type rewind struct {
 	t        *cli.Target
 	change   client.Change
 	patience time.Duration
+	as       history.InstanceID // of a restart or a fork
+	event    int                // of a fork
+}
+
+func (r rewind) plan(ctx context.Context, id history.InstanceID, change client.Change) (history.Preview, error) {
+	return client.Do(ctx, r.c, api.PreviewChange, api.PreviewParams{ID: id, Change: change, NewID: r.as})
 }
 
 func (r rewind) preview(ctx context.Context, id history.InstanceID) error {
-	preview, err := r.c.Preview(ctx, id, r.change)
+	preview, err := r.plan(ctx, id, r.change)
 	if err != nil {
 		return err
 	}
 	if preview.Plan != nil {
 		warnUnused(r.p, preview.Plan.Unused)
-	} else if rewindways.Refused(preview) {
+	}
+	if rewindways.Refused(preview) {
 		r.noteParkedChildren(ctx, id)
 	}
 	return showPreviewWith(r.p, r.t, id, preview, r.choices(ctx, id, preview))
 }
 
-// run rewinds one orchestration. The plan from before explains a refusal.
+// run changes one orchestration.
 func (r rewind) run(ctx context.Context, id history.InstanceID) error {
-	preview, unread := r.c.Preview(ctx, id, r.change)
-	if errors.Is(unread, client.ErrUnavailable) {
-		return unread
+	if r.change.Action != history.Rewind {
+		return r.explain(ctx, id, r.startAnew(ctx, id))
 	}
-	plan := preview.Plan
-	if plan != nil {
-		warnUnused(r.p, plan.Unused)
-	}
-	err := r.c.RewindWith(ctx, id, client.RewindOptions{Reason: r.change.Reason, Undone: r.change.Undone, Guard: r.change.Guard})
-	switch refused := errors.Is(err, client.ErrRefused) && plan != nil && rewindways.Refused(preview); {
-	case refused && r.t.Output == "json":
-		return errors.Join(err, r.p.PrintJSON(preview))
-	case refused:
-		cli.Printf(r.p.Stderr, "%s%s\n", planText(id, plan), r.choices(ctx, id, preview))
-	case errors.Is(err, client.ErrRefused):
-		r.noteParkedChildren(ctx, id)
-	case err == nil:
-		if unread != nil {
-			r.p.Note("%s was rewound, but its plan could not be read: %v", id, unread)
+	if len(r.change.Guard.Decisions) > 0 { // only the plan from before tells which of them apply
+		switch preview, err := r.plan(ctx, id, r.change); {
+		case errors.Is(err, client.ErrUnavailable):
+			return err
+		case err != nil && !errors.Is(err, client.ErrNotFound):
+			r.p.Note("could not check the names in the decisions: %v", err)
+		case preview.Plan != nil:
+			warnUnused(r.p, preview.Plan.Unused)
 		}
-		return r.report(ctx, id)
+	}
+	if err := r.c.RewindWith(ctx, id, client.RewindOptions{Reason: r.change.Reason, Undone: r.change.Undone, Guard: r.change.Guard}); err != nil {
+		return r.explain(ctx, id, err)
+	}
+	return r.report(ctx, id)
+}
+
+// explain returns the error of a change. For a refusal, it first shows the plan and the choices, if it can read them.
+func (r rewind) explain(ctx context.Context, id history.InstanceID, err error) error {
+	if !errors.Is(err, client.ErrRefused) {
+		return err
+	}
+	r.noteParkedChildren(ctx, id)
+	switch preview, _ := r.plan(ctx, id, r.change); {
+	case preview.Plan == nil || !rewindways.Refused(preview):
+	case r.t.Output == "json":
+		return errors.Join(err, r.p.PrintJSON(preview))
+	default:
+		cli.Printf(r.p.Stderr, "%s%s\n", planText(id, preview.Plan), r.choices(ctx, id, preview))
 	}
 	return err
 }
@@ -190,28 +248,24 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 	if plan == nil || r.t.Output == "json" {
 		return ""
 	}
-	try := func(change client.Change) (history.Preview, error) { return r.c.Preview(ctx, id, change) }
+	try := func(change client.Change) (history.Preview, error) { return r.plan(ctx, id, change) }
 	ways, err := rewindways.Way{Run: id, Change: r.change}.Others(preview, try)
 	if err != nil {
 		r.p.Note("could not check the other choices: %v", err)
 	}
 	if above := rewindways.Above(plan); above != nil {
-		return cli.Sprintf("\n%s:\n    %s\n", rewindways.AboveText(above), r.p.Hint(r.c, "why", string(above.Instance))) + waysText(r.p, r.c, id, "Otherwise", ways)
+		return cli.Sprintf("\n%s:\n    %s\n", rewindways.AboveText(above), r.p.Hint(r.c, "why", string(above.Instance))) + r.waysText(id, "Otherwise", ways)
 	}
-	if plan.Has(history.ObjectionImpossible) {
+	if plan.Guarded && plan.Has(history.ObjectionImpossible) {
 		r.p.Note("a restart repeats all steps with new idempotency keys; if that would pay twice, finish the work by hand")
 	}
 	if plan.Point == history.PointMissing && len(plan.Steps) > 0 {
 		r.p.Note("to run a step again, give its number or its name to --from")
 	}
 	if rewindways.Refused(preview) {
-		return waysText(r.p, r.c, id, "Nothing was changed. To rewind it, you must choose", ways)
+		return r.waysText(id, fmt.Sprintf("Nothing was changed. To %s it, you must choose", r.change.Action), ways)
 	}
-	return waysText(r.p, r.c, id, "Unless you have deployed a fix, it fails again. You can go further back", ways) + decisionsText(r.p, r.c, id, r.change, plan)
-}
-
-func undoneFlag(cmd *cobra.Command, choice *history.Undone) {
-	cmd.Flags().StringVar((*string)(choice), "undone", "", "the `choice` for steps that a saga has undone: redo or keep (default: refuse)")
+	return r.waysText(id, "Unless you have deployed a fix, it fails again. You can go further back", ways) + r.decisionsText(id, r.change, plan)
 }
 
 // printEvent prints the line of an event. Before a rewind, it prints the steps that this has taken out of the history.

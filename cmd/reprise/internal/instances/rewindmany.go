@@ -52,7 +52,7 @@ func printPlans(p *cli.Program, job api.JobPreview, change client.Change) error 
 	}
 	for i, way := range bulkview.OtherRewinds(job, change) {
 		if i == 0 {
-			cli.Printf(w, "\nOther ways to rewind them:\n")
+			cli.Printf(w, "\nOther ways to %s them:\n", change.Action)
 		}
 		text, flags := way.Advice()
 		cli.Printf(w, "* %s:\n    %s\n", text, shell.Join(flags))

@@ -1,0 +1,140 @@
+package preview
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
+)
+
+// Anew is [Rewind] for a restart or a fork, which runs under the ID as. Empty: it gets a random one.
+func Anew(ctx context.Context, root api.Forecast, c history.Change, as history.InstanceID, from Source) (_ RewindPlan, err error) {
+	t := rewoundTree{from: from, action: c.Action, as: as, choice: c.Undone, guard: c.Guard}
+	if t.out.Found, err = t.complete(ctx, t.request(root), &root); err != nil {
+		return RewindPlan{}, err
+	}
+	t.plan, t.out.Events = newTreePlan(root.Rewind.Plan), root.Rewind.Events
+	if t.plan.Point == history.PointMissing { // nothing else matters then
+		t.refuse(strings.TrimPrefix(root.Obstacle, notRewindable), objectionsOf(root.Rewind)...)
+		return t.finish(ctx, root)
+	}
+	displaced, err := t.displacement(ctx, root)
+	if err != nil {
+		return RewindPlan{}, err
+	}
+	switch {
+	case displaced != "":
+		t.refuse(displaced, history.ObjectionDisplaced)
+	case root.Rewind.Plan == nil:
+		t.addUnplanned(root)
+	}
+	if root.Obstacle != "" {
+		t.refuse(strings.TrimPrefix(root.Obstacle, notRewindable), objectionsOf(root.Rewind)...)
+	}
+	if err := errors.Join(t.askSchedule(ctx, root.Instance), t.checkShared(ctx, root)); err != nil {
+		return RewindPlan{}, err
+	}
+	t.addRewound(root, false)
+	return t.finish(ctx, root)
+}
+
+// addUnplanned leaves the decision to the operator. A fork then needs an event, and nobody looks for undone steps.
+func (t *rewoundTree) addUnplanned(f api.Forecast) {
+	why := unplannedText(f)
+	t.plan.Stage = history.PlanProposed
+	switch {
+	case t.action == history.Restart:
+	case t.guard.With().Pick != history.PickEvent:
+		t.refuse(why+"; give the position of an event instead of a step", history.ObjectionFrom)
+	case t.choice.Choice() != history.KeepUndone:
+		t.refuse(why+", so a saga may have undone steps; check the effects by hand and use --undone keep", history.ObjectionUndone)
+	default:
+		t.out.Events, _ = strconv.ParseInt(t.guard.From, 10, 64) // the change is valid
+	}
+	t.addUnread(why)
+}
+
+func unplannedText(f api.Forecast) string {
+	return cmp.Or(f.Rewind.Unread, "a node of the previous release leads its partition, and cannot make the plan")
+}
+
+// addUnread notes that steps may run again which the plan lacks.
+func (t *rewoundTree) addUnread(why string) {
+	if t.unread = cmp.Or(t.unread, why); !t.choice.AllowsRepeats() {
+		t.refuse(why+"; steps that the plan lacks may act twice; "+history.RepeatsAdvice, history.ObjectionRepeats)
+	}
+}
+
+// checkShared refuses a fork if a saga could undo a step on which the other run relies. A history shows a saga only
+// when that has undone steps, so the code is asked, too.
+func (t *rewoundTree) checkShared(ctx context.Context, f api.Forecast) (err error) {
+	if len(f.Rewind.Shared) == 0 || t.choice.AllowsRepeats() {
+		return nil
+	}
+	mayUndo := f.Rewind.InSaga
+	if !mayUndo && t.out.Refusal == "" {
+		mayUndo, err = t.from.HasSaga(ctx, f.Instance.Ref)
+	}
+	if mayUndo {
+		t.refuse(fmt.Sprintf("either run could undo a step that both share: %s; %s", stepnames.List(f.Rewind.Shared), history.RepeatsAdvice), history.ObjectionRepeats)
+	}
+	return err
+}
+
+// addRestartedChild adds a child that would run again from its beginning.
+func (t *rewoundTree) addRestartedChild(ctx context.Context, req api.ForecastRequest) error {
+	req.Action, req.NewID, req.Guard = history.Restart, true, nil
+	f, err := t.from.Forecast(ctx, req)
+	where := fmt.Sprintf("in its sub-orchestration %q, ", req.Child.ID)
+	switch {
+	case errors.Is(err, api.ErrNotFound), errors.Is(err, api.ErrExists):
+		if !t.choice.AllowsRepeats() {
+			t.plan.correct(req.Child.ID, history.FateDecide, history.ReasonActed)
+		}
+		t.addUnread(fmt.Sprintf("its sub-orchestration %q was purged or replaced", req.Child.ID))
+		return nil
+	case err != nil:
+		return err
+	case f.Rewind.Plan == nil || f.Rewind.Unread != "":
+		t.addUnread(where + unplannedText(f))
+	}
+	if f.Obstacle != "" {
+		t.refuse(where+strings.TrimPrefix(f.Obstacle, notRewindable), objectionsOf(f.Rewind)...)
+	}
+	t.plan.addChild(f.Rewind.Plan)
+	t.addRewound(f, false)
+	return nil
+}
+
+// consequencesAnew describes a restart or a fork that is not refused.
+func (t *rewoundTree) consequencesAnew(in api.Instance) (s consequences) {
+	if t.action == history.Fork {
+		s.add("A new orchestration begins with the first %d events of this one, which stays as it is.", t.out.Events)
+		s.add("Its effects are real, and its steps have new idempotency keys.")
+		s.add("Both share the steps that had finished by then. If one undoes such a step, the other does not learn of it.")
+	} else {
+		s.add("%q starts from the beginning, with the same input. If it has continued as new, that applies only to its last execution.", in.Name)
+		s.add("All activities run again, with new idempotency keys.")
+	}
+	s.addIf(t.choice.AllowsRepeats(), repeatsAllowed)
+	s.addIf(len(t.sum.Unrepeatable) > 0, "These activities are to run at most once, and have had or may have had their effect: %s.", stepnames.List(t.sum.Unrepeatable))
+	s.addIf(t.unread != "", "The preview could not read all steps that run again. %s", Sentences(t.unread))
+	if t.as == in.Ref.ID {
+		s.add("The new instance replaces this one, whose history stays readable as an earlier execution.")
+		s.addIf(in.KeptForCheck, "It inherits the steps to check.")
+		s.count(history.CountUntakenEvents(in.Untaken), "1 event that its code has not taken becomes a dropped event. No run gets it.",
+			"%d events that its code has not taken become dropped events; of very many, some are only counted. No run gets them.")
+		s.add("Send the events and updates that it needs again. They may have their old message IDs.")
+	} else {
+		s.addIf(t.action == history.Restart, "The new instance gets another ID. This one stays as it is.")
+		s.addIf(!in.Status.Ended(), "This one has not ended, so both do the same work.")
+	}
+	s.ifChild(in, "Its parent %q does not get the new result.")
+	return s
+}
