@@ -4,6 +4,7 @@ package reprisetest_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -72,17 +73,22 @@ func TestRedoOfAStepThatHasNotReadItsKey(t *testing.T) {
 	}
 }
 
-// The name would also redo the deposit, which is in force.
-func TestRedoIsOfferedByNumberIfAnotherStepHasTheName(t *testing.T) {
+// The deposit has the name of the undone step, but is in force.
+func TestConfirmedRedoReachesOnlyUndoneSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newKeylessKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
-			if _, err := kioskByNumber.Call(o, "deposit"); err != nil {
-				return err
-			}
-			return payAndShip(kioskByNumber, kioskUndo)(o, s)
+			_, paid := reprise.Step(o, s, kioskByNumber, kioskUndo, "pay").Await(o)
+			_, deposited := kioskByNumber.Call(o, "deposit")
+			_, shipped := kioskDo.Call(o, "ship")
+			return errors.Join(paid, deposited, shipped)
 		}, "ship")
-		w.fails(kioskOrder, "deposit check pay mail -pay")
-		w.refused(w.rewind(history.RedoUndone), "add --redo 3;")
+		w.fails(kioskOrder, "pay deposit -pay")
+		w.breaks()
+		p, err := w.Client().Preview(t.Context(), "order", client.Change{Action: history.Rewind, Undone: history.RedoUndone, Guard: redoing(kioskByNumber.Name()).Guard})
+		succeeds(t, err)
+		if again := slices.DeleteFunc(p.Plan.Steps, func(s history.PlannedStep) bool { return s.Reason != history.ReasonNewKey }); len(again) != 1 || again[0].Before != history.WasUndone {
+			t.Errorf("these steps get new keys: %+v; want only the undone one", again)
+		}
 	})
 }
 

@@ -72,7 +72,7 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	}
 	if err == nil {
 		w.unconfirmed = p.unconfirmedRedos(w.Undone, o)
-		err = p.refuseUnconfirmed(w.unconfirmed, w.Undone)
+		err = refuseUnconfirmed(w.unconfirmed)
 	}
 	return w, cmp.Or(fromErr, err)
 }

@@ -2,7 +2,6 @@ package rewind
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/shell"
@@ -27,7 +26,7 @@ func (d *Decision) mayIgnoreRedo() bool {
 
 // unconfirmedRedos returns the undone steps that need [history.Redo], and lack it. Each is the try that has the step's number.
 func (p *Past) unconfirmedRedos(undone []*Undo, o Options) (steps []*Decision) {
-	if o.Choice.Choice() != history.RedoUndone {
+	if o.Choice.Choice() != history.RedoUndone || o.FailuresOnly { // below that level, no history tells, and no node knows the choice
 		return nil
 	}
 	for _, u := range undone {
@@ -47,7 +46,7 @@ func (p *Past) unconfirmedRedos(undone []*Undo, o Options) (steps []*Decision) {
 }
 
 // refuseUnconfirmed objects to the redo of the result of [Past.unconfirmedRedos].
-func (p *Past) refuseUnconfirmed(steps []*Decision, undone []*Undo) error {
+func refuseUnconfirmed(steps []*Decision) error {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -56,13 +55,6 @@ func (p *Past) refuseUnconfirmed(steps []*Decision, undone []*Undo) error {
 	if KindOf(d.Body) == history.StepChild {
 		why = "its steps may not use their idempotency keys"
 	}
-	step, undos := d.Name(), p.undosByStep()
-	for _, other := range p.Decisions {
-		if other.HasResult() && other.Name() == d.Name() && !slices.Contains(undone, undos[other.ID]) {
-			step = strconv.Itoa(int(d.ID)) // the name would redo that step, too
-			break
-		}
-	}
 	return Refuse(history.ObjectionDecision, "a saga has undone %q, and %s; a service that goes by the order number would take the redo for a duplicate, and do nothing; "+
-		"check that it acts again, and add --redo %s; otherwise restore the effect by hand and use --undone keep", d.Name(), why, shell.Join([]string{step}))
+		"check that it acts again, and add --redo %s; otherwise restore the effect by hand and use --undone keep", d.Name(), why, shell.Join([]string{d.Name()}))
 }
