@@ -98,7 +98,7 @@ func (w *Plan) markOvertaken() {
 			m.dormant, succeeded = m.overtaken && !w.reruns(s), succeeded || s.completed() && !s.last().Void
 			gone := s.last().Void && m.Step.Before == history.WasUndone || w.Held[s.number()] && s.first().Row < w.Cut && s.last().Outcome == nil
 			acted = acted || s.mayHaveActed() && !gone && (!m.InForce || m.MustBeClaimed(w.Guard))
-			again = again || w.reruns(s) && !m.KeepsFailure(w.Guard) && (w.hasNews || slices.ContainsFunc(s, w.IsResumed))
+			again = again || w.reruns(s) && !m.KeepsFailure(w.Guard) && (w.hasNews || s.first().Row < w.Cut)
 		}
 		if acted {
 			later.add(itemsOf(first))
