@@ -20,7 +20,7 @@ type Message struct {
 
 // messagesAfter calls fn with the events and updates of the history that came after a step had begun.
 //
-// An earlier rewind has returned its messages all at once, so one may stand before the step that it has followed. It counts
+// After an earlier rewind, a message may come before the code has claimed the step that it has followed. It counts
 // if the step has got an older outcome, if nobody can tell, and if it needed a decision the last time.
 func (p *Past) messagesAfter(s step, fn func(row int64, e history.Event)) {
 	var since, rewound time.Time
@@ -37,8 +37,8 @@ func (p *Past) messagesAfter(s step, fn func(row int64, e history.Event)) {
 				}
 			}
 			u, ok := history.UntakenOf(e)
-			returned := ok && int64(row) >= p.forkedIn && !e.Time.After(rewound)
-			if ok && int64(row) > s.first().Row || returned && (!e.Time.Before(since) || choiceFor(u, decided) != "") {
+			afterRewind := ok && int64(row) >= p.forkedIn && !rewound.IsZero()
+			if ok && int64(row) > s.first().Row || afterRewind && (!e.Time.Before(since) || choiceFor(u, decided) != "") {
 				fn(int64(row), e)
 			}
 		}
