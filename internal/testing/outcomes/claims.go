@@ -14,8 +14,10 @@ import (
 func (j judge) claims() {
 	for _, f := range j.effects {
 		if f.life == j.life() {
-			j.replaced(f)
-			j.refunded(f)
+			if !j.wasRedone(f.Path) {
+				j.replaced(f)
+				j.refunded(f)
+			}
 			j.inSection(f)
 		} else {
 			j.claimed(f)
@@ -58,7 +60,8 @@ func (j judge) replaced(f effect) {
 			return slices.IndexFunc(block.Steps, func(s Step) bool { return under(e.Path, s.Path) })
 		}
 		// A hedge that is only slow acts beside its fallback, also without a rewind.
-		if redone || block.Do != Fallback && (block.Do != Hedge || !refused) || branch(f) < 0 || !j.awaitedIn(block.Path, f.Path) {
+		prompt := slices.Equal(j.steps[f.Path].With, features{NoUndo}) && j.troubles == nil
+		if redone || block.Do != Fallback && (block.Do != Hedge || !refused && !prompt) || branch(f) < 0 || !j.awaitedIn(block.Path, f.Path) {
 			continue
 		}
 		for _, old := range j.effects {
@@ -150,15 +153,8 @@ func callsNoService(name string) bool { return name == apologize.Name() || name 
 // keptFailure reports whether the operator has chosen not to run a step again. It then fails as it has ended before:
 // canceled by a limit that is gone, or with an unknown outcome.
 func (j judge) keptFailure(s Step) bool {
-	return slices.ContainsFunc(j.parks, func(p park) bool {
-		path, known := pathOf(programOf(s.Path), p.decision.Step)
-		return p.decision.Choice == history.KeepFailure && (path == s.Path || !known)
+	return slices.ContainsFunc(j.keptFailures, func(step string) bool {
+		path, known := pathOf(programOf(s.Path), step)
+		return path == s.Path || !known
 	})
-}
-
-// unconfirmedFork checks that no fork begins before the operator has allowed repeats.
-func (j judge) unconfirmedFork() {
-	if j.life() > 0 && overlap(j.repairs[j.life()-1:], features{Fork, ForkRedo}) && !j.repeatsAllowed(j.life()-1, j.life()) {
-		j.complain(callActsOnce, "%s is a fork that nobody has confirmed, and may repeat effects", j.root)
-	}
 }

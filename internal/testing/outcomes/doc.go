@@ -14,6 +14,7 @@
 //	world.go        nodes and Go workers; also gossip.go and restore.go
 //	order.go        what callers and operators do with one program
 //	operator.go     rewinds, and decisions for parked runs
+//	reruns.go       rewinds from any step of a run with any status, with their rules
 //	fates.go        faults, aimed at moments of a step
 //	judge.go        the rules, which read only evidence.go; also timing.go, fourrules.go and claims.go
 //	excuses.go      what the judge forgives, with quotes from the guarantees

@@ -21,6 +21,7 @@ type report map[string]*sight
 // sight is what the code saw of one step.
 type sight struct {
 	Receipt   receipt `json:",omitempty"`
+	Asked     receipt `json:",omitempty"` // the input of an update
 	Announced bool    `json:",omitempty"` // the receipt was published
 	Error     string  `json:",omitempty"` // for people
 	Causes    cause   `json:",omitempty"` // 0 after a success
@@ -111,7 +112,13 @@ type evidence struct {
 	canceled     time.Time // when the first cancellation was acknowledged
 	began, ended time.Time
 	repairs      []Feature
-	withRepeats  []int // the lives that began with a rewind or a fork which allowed repeats
+	withRepeats  []int // the lives that began with a repair which allowed repeats
+	// The operator has named steps that had succeeded. redone has their paths, and writtenOff their old effects, which
+	// effects lacks.
+	redone       []string
+	writtenOff   []effect
+	outdated     []receipt // see [operator]
+	keptFailures []string
 	parks        []park
 	oldJobs      []string
 	met          []Feature
@@ -169,11 +176,13 @@ func (o *order) gather(e *evidence) bool {
 	purged := maps.Clone(o.purged)
 	e.root, e.met, e.replies = o.root, slices.Clone(o.met), maps.Clone(o.replies)
 	e.canceled, e.parks, e.oldJobs = o.canceled, o.parks, o.oldJobs
+	e.outdated, e.keptFailures = o.outdated, o.keptFailures
 	o.mu.Unlock()
 	var ids []reprise.InstanceID
 	e.requests, e.effects, ids = o.ledger.read()
 	e.troubles, e.undoing = o.troublesSince(e.began), o.ledger.undoOrder(nil)
 	problem := errors.Join(o.readAccount(e), o.readHistory(e), o.countDropped(e))
+	e.effects = slices.DeleteFunc(e.effects, e.isWrittenOff)
 	before := e.runs
 	e.runs = map[reprise.InstanceID]run{}
 	for _, id := range ids {

@@ -223,6 +223,16 @@ const (
 	ForkRedo   Feature = "ForkRedo"
 )
 
+// Repairs that name any step of a run with any status. Only cases with Reruns have them.
+const (
+	Rerun            Feature = "Rerun"      // by its name, which also reaches into children, or else by its number
+	RerunFirst       Feature = "RerunFirst" // the first call of a name
+	RerunLast        Feature = "RerunLast"
+	RerunWithParents Feature = "RerunWithParents" // the rewind is sent to a child
+	RerunChild       Feature = "RerunChild"       // the same, without its parents
+	Interrupt        Feature = "Interrupt"        // a Rerun that does not wait for the end
+)
+
 // Settings of a cluster.
 const (
 	Workers  Feature = "Workers"  // Go workers have the code
@@ -235,6 +245,7 @@ const (
 // Settings for rewinds.
 const (
 	Guarded   Feature = "Guarded"   // most programs handle failures by hand, fail, and rely on the guard of their rewinds
+	Reruns    Feature = "Reruns"    // each program is rewound from any step; a restart or a fork gets no flag, unless the operator Overrules
 	OwnNames  Feature = "OwnNames"  // the activities of a program differ in their names, so a decision is for one step
 	ReadsCode Feature = "ReadsCode" // the operator ignores apologies, and lets steps run that nothing has replaced
 	Foresees  Feature = "Foresees"  // the operator gives decisions with the rewind
@@ -286,6 +297,9 @@ var (
 	leaving = features{Hasty, FanIn, Select, Handler, Background, Forgotten, Hedge}
 	// mended are in most Guarded cases.
 	mended = features{Rewind, RewindRedo, RewindFrom, Fallback, Parallel}
+	// reruns are the repairs of a case with Reruns, and aroundReruns what it often has.
+	reruns       = features{Rerun, Interrupt, RerunFirst, RerunLast, RerunWithParents, RerunChild}
+	aroundReruns = features{Restart, Fork, Event, Update, Child, Parallel, Book, Chained, NoUndo, Slow, Crash, CrashNode, Cancel, Terminate}
 	// frequent are options of many steps there, the first ones of most.
 	frequent = features{NoUndo, Caught, Down, Slow, Stubborn, Within, AnswerLost, RetryWith, Chained}
 )
@@ -388,6 +402,8 @@ var catalog = []struct {
 	{role: asScene, percent: 5, all: features{Invoices}},
 	{role: inScene, percent: 100, all: features{ByChild, Listed}},
 	{role: asScene, percent: 4, all: features{Dues}},
+
+	{role: asStyle, all: append(features{Reruns}, reruns...)},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.

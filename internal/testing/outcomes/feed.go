@@ -146,6 +146,9 @@ func (j judge) published(r run, s Step, saw *sight) {
 	// A restart begins with empty streams, but with the input of the last execution, which reports the earlier steps.
 	inherited := slices.Contains(j.repairs, Restart) && r.job.Seen[s.Path] != nil && saw.To.Before(r.Created)
 	missed := saw.Announced && results[string(saw.Receipt)] == 0 && !forked && !inherited
+	if j.wasRedone(s.Path) && plain > 0 { // code that gets the new result again takes the plain item for that of the old one
+		plain = max(plain, len(results))
+	}
 	if missed || plain != len(results) || slices.ContainsFunc(slices.Collect(maps.Values(results)), func(n int) bool { return n > 1 }) {
 		j.complain(publishedOnce, "%s has published %q, and its code saw %q for %s", r.ID, r.passed, saw.Receipt, s.Path)
 	}

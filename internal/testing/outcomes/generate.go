@@ -13,6 +13,7 @@ const (
 	programsPerCase = 40
 	sceneEvery      = 4 // programs
 	guardedEvery    = 3 // seeds
+	rerunsEvery     = 5 // seeds
 	maxDepth        = 2
 )
 
@@ -23,6 +24,7 @@ type Generator struct {
 	off     []Feature // in scenes
 	only    []Feature // the scenes that were asked for
 	guarded bool
+	reruns  []Feature // nil unless the case has Reruns
 }
 
 // NewGenerator returns the generator of a positive seed. The features in with are always on, those in without never.
@@ -42,6 +44,9 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 	if g.guarded {
 		style, often = append(style, Guarded), append(often, Dated, Local, Hedge, Event, Sleep, Book, Crash)
 	}
+	if g.reruns = rerunsOf(seed, with, without); g.reruns != nil {
+		style, often = append(style, Reruns), append(often, aroundReruns...)
+	}
 	g.on[asSetting] = style
 	for _, row := range catalog {
 		for _, f := range row.all {
@@ -50,7 +55,7 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 				percent = 85
 			} else if slices.Contains(often, f) {
 				percent *= 2
-			} else if row.careless && !slices.Contains(style, Careless) || row.guarded && !g.guarded {
+			} else if row.careless && !slices.Contains(style, Careless) || row.guarded && !g.guarded && (g.reruns == nil || row.role != asSetting) {
 				percent = 0
 			}
 			if dice.IntN(100) < percent && (percent == 100 || !slices.Contains(without, f)) || slices.Contains(with, f) {
@@ -62,12 +67,26 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 	}
 	g.only = slices.DeleteFunc(slices.Clone(with), func(f Feature) bool { return !slices.Contains(g.on[asScene], f) })
 	for _, scene := range exclusive {
-		if slices.Contains(g.only, scene) || len(with) == 0 && slices.Contains(g.on[asScene], scene) {
+		if slices.Contains(g.only, scene) || len(with) == 0 && g.reruns == nil && slices.Contains(g.on[asScene], scene) {
 			g.only = features{scene}
 		}
 	}
 	g.on[asScene] = slices.DeleteFunc(g.on[asScene], func(f Feature) bool { return slices.Contains(exclusive, f) })
 	return g
+}
+
+// rerunsOf returns the ways in which the operator of a seed names steps; nil: none.
+func rerunsOf(seed int, with, without features) features {
+	only := func(keep func(Feature) bool) features {
+		return slices.DeleteFunc(slices.Clone(reruns), func(f Feature) bool { return !keep(f) })
+	}
+	switch {
+	case overlap(with, reruns):
+		return only(func(f Feature) bool { return slices.Contains(with, f) })
+	case slices.Contains(with, Reruns), seed%rerunsEvery == 0 && !slices.Contains(without, Reruns):
+		return only(func(f Feature) bool { return !slices.Contains(without, f) })
+	}
+	return nil
 }
 
 // styleOf returns the rules of a seed, and whether it is careless. Only with can join Careless to the old rules.
@@ -109,7 +128,7 @@ func (g Generator) program(number int) *rapid.Generator[Program] {
 	if len(g.only) > 0 {
 		return g.scene(number, g.only[number%len(g.only)])
 	}
-	if on := g.on[asScene]; len(on) > 0 && !g.guarded && number%sceneEvery == 0 {
+	if on := g.on[asScene]; len(on) > 0 && !g.guarded && g.reruns == nil && number%sceneEvery == 0 {
 		return g.scene(number, on[number/sceneEvery%len(on)])
 	}
 	return rapid.Custom(func(t *rapid.T) Program {
@@ -119,11 +138,24 @@ func (g Generator) program(number int) *rapid.Generator[Program] {
 			// A failure at the end lets the operator go back to those that the code has handled.
 			p.Steps = append(p.Steps[:min(len(p.Steps), 2)], Step{Do: Charge, With: features{NoUndo, DownTwice}})
 		}
+		if len(g.reruns) > 0 {
+			if p.Then = append(rapid.SliceOfN(g.rerun(), 1, 3).Draw(t, "reruns"), p.Then...); p.Then[0].Do == Interrupt {
+				slow := Step{Do: Charge, With: features{Slow}} // most programs end too soon
+				p.Steps = slices.Insert(p.Steps, rapid.IntRange(1, len(p.Steps)).Draw(t, "slow"), slow)
+			}
+		}
 		p.Queued = rapid.Bool().Draw(t, "queued") && slices.Contains(g.on[asOption], Queued)
 		if g.on[inFullTurn] != nil && number == 1 { // one is costly enough
 			p.Steps = slices.Insert(p.Steps, rapid.IntRange(0, 1).Draw(t, "place"), g.fullTurn(t))
 		}
 		return p
+	})
+}
+
+// rerun returns the generator of a repair that names a step. Rapid prefers small numbers, so two draws make Back.
+func (g Generator) rerun() *rapid.Generator[Repair] {
+	return rapid.Custom(func(t *rapid.T) Repair {
+		return Repair{rapid.SampledFrom(g.reruns).Draw(t, "way"), 10*rapid.IntRange(0, 9).Draw(t, "decisions") + rapid.IntRange(0, 9).Draw(t, "step")}
 	})
 }
 
@@ -234,7 +266,7 @@ func (g Generator) fates(t *rapid.T, s Step) []Fate {
 		if f == CutOff && slices.Contains(moments, Began) {
 			moments = append([]Moment{Began, Began}, moments...)
 		}
-		if g.guarded {
+		if g.guarded || g.reruns != nil {
 			moments = append([]Moment{Rewound, Decided, Again}, moments...)
 		}
 		return Fate{f, rapid.SampledFrom(moments).Draw(t, "moment"), rapid.IntRange(0, len(delays)-1).Draw(t, "n")}

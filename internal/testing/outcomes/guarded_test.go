@@ -33,7 +33,7 @@ var (
 )
 
 // hedgeWaits holds its first step until the operator has ignored the apology. Its timer must wait, too.
-var hedgeWaits = repaired(Rewind, Step{Do: Hedge, With: features{Apologizes}, Steps: []Step{pay(Down), pay(Down)}})
+var hedgeWaits = repaired(Rewind, pay(Down, Apologizes), block(Hedge, pay(), pay()))
 
 // TestGuardedRewinds says which programs must run on. The judge alone would accept a guard that always parks.
 func TestGuardedRewinds(t *testing.T) {
@@ -45,9 +45,9 @@ func TestGuardedRewinds(t *testing.T) {
 		want    Tally
 	}{
 		{"a later clock", repaired(Rewind, beside(pay())), runsAgain},
-		{"an event", repaired(Rewind, beside(step(Event))), runs},
-		{"one failure in a fan-out", repaired(Rewind, limited(pay(Down), pay(Slow), pay(), pay())), runs},
-		{"all slots of a fan-out", repaired(Rewind, limited(pay(Down), pay(Down), pay(), pay())), Tally{parked: 1, "run-again": 1}},
+		{"an event", repaired(Rewind, beside(step(Event))), runsAgain},
+		{"one failure in a fan-out", repaired(Rewind, limited(pay(Down), pay(Slow), pay(), pay())), runsAgain},
+		{"all slots of a fan-out", repaired(Rewind, limited(pay(Down), pay(Down), pay(), pay())), Tally{ranOn: 1, "run-again": 2}},
 		{"a redo before a receipt", repaired(RewindRedo, step(Charge), step(Mail, NoUndo), pay(Down)), runs},
 		{"a redo that changes a receipt", repaired(RewindRedo, step(Charge), step(Mail, Chained, NoUndo), pay(Down)), Tally{parked: 1, "keep-result": 1}},
 		{"a fallback", repaired(RewindFrom, block(Fallback, pay(Down), pay()), pay(Down)), keepsFailure},
@@ -56,19 +56,19 @@ func TestGuardedRewinds(t *testing.T) {
 		{"a bare timer that has won", repaired(RewindFrom, block(Hedge, pay(Down, Stubborn), pay(Slow)), pay(Down), step(Sleep)), keepsFailure},
 		{"a bare timer that fires during the fallback", repaired(RewindFrom, block(Hedge, pay(Down), pay(Slow)), pay(Down), step(Sleep)), keepsFailure},
 		{"a fallback that has failed, too", repaired(RewindFrom, block(Hedge, pay(Down), pay(Down, Stubborn)), step(Sleep)), keepsFailure},
-		{"a fallback for an undone step", repaired(RewindRedo, block(Fallback, step(Charge, AnswerLost), pay()), pay(Down)), Tally{parked: 1, leftParked: 1}},
+		{"a fallback for an undone step", repaired(RewindRedo, block(Fallback, step(Charge, AnswerLost), pay()), pay(Down)), Tally{turnedDown: 1, "decision": 1}},
 		{"tries with an unknown outcome", repaired(RewindRedo, step(Charge), pay(AnswerLost, Down, RetryWith, Chained, Caught), pay(Down)), Tally{parked: 1, "keep-result": 1}},
 		{"an activity instead of a timer", repaired(RewindFrom, Step{Do: Hedge, With: features{Paced}, Steps: []Step{pay(Down), pay(Slow)}}, pay(Down), step(Sleep)), keepsFailure},
 		{"a timer through two rewinds", Program{Steps: []Step{block(Hedge, pay(DownTwice), pay(DownTwice))}, Then: []Repair{{Do: Rewind}, {Do: RewindFrom}}}, Tally{ranOn: 2}},
-		{"a timer beside a held step", hedgeWaits, Tally{parked: 1, "ignore": 1}},
+		{"a timer beside a held step", hedgeWaits, Tally{parked: 1, "run-again": 1, "ignore": 1}},
 		{"a refund in a child", repaired(Rewind, block(Child, block(Refunding, pay(), pay(Down)))), keepsFailure},
-		{"an apology", repaired(Rewind, pay(Down, Apologizes)), Tally{parked: 1, "ignore": 1}},
-		{"a fix that changes an input", changesInput, Tally{parked: 1, rolledBack: 1}},
+		{"an apology", repaired(Rewind, pay(Down, Apologizes)), Tally{parked: 1, "run-again": 1, "ignore": 1}},
+		{"a fix that changes an input", changesInput, Tally{parked: 1, "run-again": 1, rolledBack: 1, "keep-result": 1}},
 		{"a local fallback that has failed, too", Program{Then: []Repair{{Do: RewindFrom, Back: 2}}, Steps: []Step{
 			block(Hedge, pay(Down, Stubborn), pay(Local, Down, Caught)), pay(Down, Stubborn), step(Sleep),
 		}}, keepsFailure},
-		{"a purged child", losesChild, Tally{turnedDown: 1, "child-gone": 1}},
-		{"a critical section", failsInSection, Tally{turnedDown: 1, "lock": 1}},
+		{"a purged child", losesChild, Tally{turnedDown: 1, "repeats": 1}},
+		{"a critical section", failsInSection, Tally{turnedDown: 1, "impossible": 1}},
 	}
 	for _, with := range []features{{Workers}, {OldRules}} {
 		c := Case{With: slices.Concat(with, features{Guarded, OwnNames, ReadsCode, RollsBack})}

@@ -376,5 +376,6 @@ func (f frame) message(o *reprise.Orchestration, s Step) (receipt, error) {
 	}
 	reply := receipt(fmt.Sprint(s.Path, "#", o.Now().UnixMicro())) // another turn would give another one
 	asked.Reply(reply, nil)
+	f.seen.of(s.Path).Asked = asked.In
 	return reply, nil
 }

@@ -44,6 +44,12 @@ const (
 	parkHasReason   Rule = "a parked run names a step that has acted"
 )
 
+// A rewind from any step repeats what the operator has named, and nothing else.
+const (
+	namedActsAnew    Rule = "a step that the operator has named gets a new result"
+	messageIsCurrent Rule = "a message for an old result arrives only if the operator delivers it"
+)
+
 // Timers, limiters, locks and cancellations.
 const (
 	timerKeepsTime  Rule = "a timer takes its time"
@@ -116,7 +122,7 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 	j.keys()
 	j.repetitions()
 	j.unrepeatables()
-	j.unconfirmedFork()
+	j.reruns()
 	j.claims()
 	j.ends()
 	j.eachSight(j.cause)

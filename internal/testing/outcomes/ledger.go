@@ -46,11 +46,12 @@ func (q request) succeeded() bool { return q.err == nil || errors.Is(q.err, repr
 // effect is something that a service or an entity has done.
 type effect struct {
 	request
-	part    int // 0 for the effect whose receipt the step returns
-	receipt receipt
-	at      time.Time
-	void    bool // it was undone
-	voided  int  // in this life
+	part     int // 0 for the effect whose receipt the step returns
+	receipt  receipt
+	at       time.Time
+	void     bool // it was undone
+	voided   int  // in this life
+	voidedAt time.Time
 }
 
 // ledger is what the services have written down about one program. It is safe for concurrent use.
@@ -133,7 +134,7 @@ func (l *ledger) undo(q *request) {
 	l.undos = append(l.undos, q.key)
 	for i, e := range l.effects {
 		if !e.void && under(e.Path, q.Path) && l.owns(q.instance, e.instance) {
-			l.effects[i].void, l.effects[i].voided = true, l.life
+			l.effects[i].void, l.effects[i].voided, l.effects[i].voidedAt = true, l.life, time.Now()
 		}
 	}
 }
@@ -156,6 +157,24 @@ func (l *ledger) setLife(life int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.life = life
+}
+
+// beginLife corrects setLife for a run that was still running: what has begun up to a time belongs to the life before.
+func (l *ledger) beginLife(life int, at time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	correct := func(of *int, began time.Time) {
+		if *of == life && !began.After(at) {
+			*of--
+		}
+	}
+	for _, q := range l.requests {
+		correct(&q.life, q.from)
+	}
+	for i, e := range l.effects {
+		correct(&l.effects[i].life, e.from)
+		correct(&l.effects[i].voided, e.voidedAt)
+	}
 }
 
 // read returns a copy of the ledger.

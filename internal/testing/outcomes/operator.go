@@ -31,97 +31,132 @@ type operator struct {
 	tally Tally
 	parks []park
 	// made has the decisions since the last rewind; nil before the first.
-	made      map[reprise.InstanceID][]history.Decision
-	hasParked bool     // since the last rewind
-	repeats   []string // the reasons for which the last rewind was refused, if only repeats speak against it
+	made        map[reprise.InstanceID][]history.Decision
+	hasParked   bool         // since the last rewind
+	refusedPlan history.Plan // of the last rewind, if it was refused
+	// keptFailures has the names and numbers of the steps that are not to run again.
+	keptFailures []string
+	// outdated has the old results of the steps that are redone, and the messages that the code must not get again.
+	outdated []receipt
 }
 
 // park is what a run that needs a decision has told the operator.
 type park struct {
 	instance reprise.InstanceID
 	plan     history.Plan
-	decision history.Decision // the answer, if any
 }
 
 // choices has what each repair does with undone steps.
 var choices = map[Feature]history.Undone{RewindRedo: history.RedoUndone, RewindFrom: history.RedoUndone, RewindKeep: history.KeepUndone, ForkRedo: history.RedoUndone}
 
-// rewind reads the plan, and rewinds a run.
+// rewind reads the plan, and rewinds a run to a failure.
 func (o *order) rewind(id reprise.InstanceID, r Repair, undone history.Undone) error {
 	opts := client.RewindOptions{Reason: "repaired", Undone: undone}
-	o.repeats = nil
+	o.refusedPlan = history.Plan{}
 	plan, err := o.plan(id, opts)
 	if err != nil {
 		return err
 	}
-	points := slices.DeleteFunc(slices.Clone(plan.Steps), func(s history.PlannedStep) bool { return !s.MayBeFrom || s.Instance != id })
+	if plan.Point == history.PointMissing { // it has not failed
+		return client.ErrRefused
+	}
+	points := slices.DeleteFunc(slices.Clone(plan.Steps), func(s history.PlannedStep) bool {
+		return !s.MayBeFrom || s.Instance != id || s.Before == history.WasCompleted
+	})
 	if r.Do == RewindFrom && len(points) > 0 {
 		opts.Guard = &history.Guard{From: fmt.Sprint(points[r.Back%len(points)].Number)}
 	}
 	if slices.Contains(o.with, Foresees) {
 		opts.Guard = opts.Guard.With(o.harmless(plan, history.Ignore, history.RunAgain, history.KeepResult)...)
 	}
-	plan, decided, err := o.decideOvertaken(id, &opts)
-	if err != nil {
+	if plan, err = o.answerPlan(id, &opts, false); err != nil {
 		return err
-	}
-	if plan.Stage != history.PlanProposed { // it has not failed
-		return client.ErrRefused
-	}
-	if o.notePlan(id, plan, opts.Guard); opts.Guard != nil {
-		o.tellCallers(opts.Guard.Decisions)
 	}
 	o.revised.Store(true)
 	o.atAll(Rewound)
-	if err = o.client.RewindWith(o.ctx, id, opts); err == nil {
+	return o.submit(id, opts, plan)
+}
+
+// answerPlan adds decisions to a rewind until its plan asks for none that the operator can give.
+func (o *order) answerPlan(id reprise.InstanceID, opts *client.RewindOptions, drops bool) (history.Plan, error) {
+	for {
+		plan, err := o.plan(id, *opts)
+		if err == nil && plan.Stage != history.PlanProposed { // it still claims its steps
+			err = client.ErrRefused
+		}
+		if err != nil {
+			return plan, err
+		}
+		more := slices.DeleteFunc(o.answers(id, plan, drops), func(d history.Decision) bool { return opts.Guard.Has(d.Choice, d.Step) })
+		if len(more) == 0 {
+			o.notePlan(id, plan, opts.Guard)
+			return plan, nil
+		}
+		opts.Guard = opts.Guard.With(more[0]) // it may settle the others
+	}
+}
+
+// answers returns a harmless decision for each line of a plan because of which a rewind is refused.
+func (o *order) answers(id reprise.InstanceID, plan history.Plan, drops bool) (all []history.Decision) {
+	for i, s := range plan.Steps {
+		d := history.Decision{Step: s.Name}
+		_, ownName := pathOf(o.name, s.Name)
+		if s.Instance == id && s.Number != history.NoID && !ownName {
+			d.Step = fmt.Sprint(s.Number)
+		}
+		switch {
+		case s.Reason == history.ReasonMessage && drops:
+			d.Choice = history.Drop
+		case s.Reason == history.ReasonMessage:
+			d.Choice = history.Deliver
+		case s.Reason == history.ReasonKeyUnread && (ownName || s.Instance == id): // all services get the key
+			d.Choice = history.Redo
+		case s.Reason != history.ReasonOvertaken:
+			continue
+		default:
+			safe := o.harmless(history.Plan{Steps: plan.Steps[i : i+1]}, history.RunAgain, history.KeepFailure)
+			if len(safe) == 0 {
+				continue
+			}
+			d.Choice = safe[0].Choice
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+// submit sends a rewind, and notes what has become of it.
+func (o *order) submit(id reprise.InstanceID, opts client.RewindOptions, plan history.Plan) error {
+	err := o.client.RewindWith(o.ctx, id, opts)
+	if err == nil {
 		o.made, o.hasParked = map[reprise.InstanceID][]history.Decision{}, false
 		o.tally[ranOn]++
-		for _, p := range decided {
-			o.tally[string(p.decision.Choice)]++
+		for _, d := range opts.Guard.With().Decisions {
+			o.noteDecision(d)
 		}
-		o.parks = append(o.parks, decided...)
 	} else if errors.Is(err, client.ErrRefused) {
+		o.refusedPlan = plan
 		o.tally[turnedDown]++
-		if rewindways.OnlyRepeats(&plan) {
-			o.repeats = strings.Split(err.Error(), "; besides, ")
-		}
 		for _, objection := range plan.Objections {
 			o.tally[string(objection)]++
 		}
-		if slices.ContainsFunc(plan.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonUnanswered }) {
+		if hasReason(plan, history.ReasonUnanswered) {
 			o.tally[string(history.ReasonUnanswered)]++
 		}
 	}
 	return err
 }
 
-// decideOvertaken adds a harmless decision for each step that a later one may have replaced, and returns the plan with them.
-func (o *order) decideOvertaken(id reprise.InstanceID, opts *client.RewindOptions) (plan history.Plan, decided []park, err error) {
-	for {
-		if plan, err = o.plan(id, *opts); err != nil {
-			return plan, nil, err
-		}
-		before := len(decided)
-		for _, s := range plan.Steps {
-			line := history.Plan{Steps: []history.PlannedStep{s}}
-			open := o.harmless(line, history.RunAgain, history.KeepFailure)
-			if s.Reason == history.ReasonOvertaken && len(open) > 0 && !opts.Guard.Has(history.RunAgain, s.Name) && !opts.Guard.Has(history.KeepFailure, s.Name) {
-				opts.Guard, decided = opts.Guard.With(open[0]), append(decided, park{id, line, open[0]})
-				break
-			}
-		}
-		if len(decided) == before {
-			return plan, decided, nil
-		}
-	}
+func hasReason(plan history.Plan, some ...history.StepReason) bool {
+	return slices.ContainsFunc(plan.Steps, func(s history.PlannedStep) bool { return slices.Contains(some, s.Reason) })
 }
 
 // overrules reports whether the operator allows repeats after a refusal. Behind other reasons, the judge could not
 // tell the effects that the operator has accepted from wrong ones.
 func (o *order) overrules() bool {
-	return slices.Contains(o.with, Overrules) && len(o.repeats) > 0 && !slices.ContainsFunc(o.repeats, func(reason string) bool {
-		return !strings.Contains(reason, "at most once") && !strings.Contains(reason, "was canceled")
-	})
+	p := o.refusedPlan
+	return slices.Contains(o.with, Overrules) && (p.Uncancels || hasReason(p, history.ReasonAtMostOnce)) && rewindways.OnlyRepeats(&p) &&
+		p.Point != history.PointInterrupted && !hasReason(p, history.ReasonUnanswered, history.ReasonChildGone, history.ReasonTakenID)
 }
 
 // plan returns the plan of a rewind, which is zero if there is none.
@@ -206,8 +241,7 @@ func (o *order) attend(id reprise.InstanceID) error {
 		o.tally[rolledBack]++
 		open = nil
 	case len(open) > 0:
-		o.tally[string(open[0].Choice)]++
-		o.parks[len(o.parks)-1].decision = open[0]
+		o.noteDecision(open[0])
 		open, o.made[id] = open[:1], append(o.made[id], open[0])
 	default:
 		o.tally[leftParked]++
@@ -217,19 +251,27 @@ func (o *order) attend(id reprise.InstanceID) error {
 		return o.client.Terminate(o.ctx, id, nil)
 	}
 	o.note("decided for %s: %v", id, open)
-	o.tellCallers(open)
 	o.atAll(Decided)
 	return o.client.RewindWith(o.ctx, id, client.RewindOptions{Reason: "decided", Guard: &history.Guard{Decisions: open}})
 }
 
-// tellCallers takes back the replies that the operator ignores.
-func (o *order) tellCallers(decisions []history.Decision) {
+// noteDecision counts a decision, and does what the manual asks of an operator who makes it.
+func (o *order) noteDecision(d history.Decision) {
+	o.tally[string(d.Choice)]++
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, d := range decisions {
-		if d.Choice == history.Ignore {
-			delete(o.replies, d.Step)
+	switch d.Choice {
+	case history.KeepFailure:
+		o.keptFailures = append(o.keptFailures, d.Step)
+	case history.Ignore: // its caller hears that the reply is void
+		delete(o.replies, d.Step)
+	case history.Drop: // its sender sends a new one
+		if all := o.messages[d.Step]; len(all) == 1 { // of several, one may have come before the step
+			o.outdated = append(o.outdated, all[0].value)
 		}
+		delete(o.raised, d.Step)
+		delete(o.replies, d.Step)
+		delete(o.messages, d.Step)
 	}
 }
 

@@ -30,6 +30,7 @@ type order struct {
 	ending    chan struct{} // tells a waiting caller that a chat is in its last turn
 	relayDied atomic.Bool
 	rate      atomic.Int64 // that the present code declares
+	sendings  atomic.Int32 // numbers the values of messages
 	revised   atomic.Bool  // the code has the fix
 	scheduled sync.Map     // the newest run of a schedule that has reached a step, by path
 	operator
@@ -42,6 +43,7 @@ type order struct {
 	keys     keyService
 	replies  map[string][]receipt       // to updates, by path; a rewind must keep to them
 	raised   map[string]bool            // the events that a rewind must not lose, by path
+	messages map[string][]sentMessage   // by path
 	purged   map[reprise.InstanceID]run // the last status of each
 	oldJobs  []string                   // the paths of the jobs that have run under the old rules
 	notes    []note
@@ -66,6 +68,7 @@ func newOrder(r *trial, p Program) *order {
 	o.program.Steps, o.root = named(o.name, p.Steps), reprise.InstanceID(o.name)
 	o.ending, o.purged = make(chan struct{}), map[reprise.InstanceID]run{}
 	o.tally, o.raised, o.replies = Tally{}, map[string]bool{}, map[string][]receipt{}
+	o.messages = map[string][]sentMessage{}
 	o.ledger.owners = map[reprise.InstanceID][]reprise.InstanceID{o.root: nil}
 	for _, s := range flat(o.program.Steps) {
 		o.steps[s.Path] = s
@@ -86,6 +89,11 @@ func (o *order) run() {
 		o.complain(callsSucceed, "start: %v", err)
 	}
 	for repairs := o.program.Then; o.sound(); {
+		if len(repairs) > 0 && repairs[0].Do == Interrupt {
+			o.interrupt(repairs[0], e)
+			repairs = repairs[1:]
+			continue
+		}
 		if o.await() && o.gather(e) {
 			e.judge(o.complain)
 		}
@@ -137,17 +145,8 @@ func (o *order) place() error {
 // await sends the messages that the program needs, and reports whether all its instances and requests have ended.
 func (o *order) await() bool {
 	ctx, cancel := context.WithTimeout(o.ctx, o.patience)
-	var callers sync.WaitGroup
-	defer callers.Wait()
+	defer o.sendAll(ctx)()
 	defer cancel()
-	o.mu.Lock()
-	for _, s := range o.steps {
-		tardy := s.has(Tardy) && s.has(Within, Impatient) && o.made == nil
-		if s.has(Event, Update, Handler) && !o.raised[s.Path] && !tardy {
-			callers.Go(func() { o.send(ctx, s) })
-		}
-	}
-	o.mu.Unlock()
 	for {
 		before, _, ids := o.ledger.read()
 		for _, id := range ids {
@@ -165,6 +164,20 @@ func (o *order) await() bool {
 			return true
 		}
 	}
+}
+
+// sendAll begins to send the messages that the program needs. wait returns when the senders have, after the end of ctx.
+func (o *order) sendAll(ctx context.Context) (wait func()) {
+	var callers sync.WaitGroup
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, s := range o.steps {
+		tardy := s.has(Tardy) && s.has(Within, Impatient) && o.made == nil
+		if s.has(Event, Update, Handler) && !o.raised[s.Path] && !tardy {
+			callers.Go(func() { o.send(ctx, s) })
+		}
+	}
+	return callers.Wait
 }
 
 func (o *order) usesAccount() bool {
@@ -186,8 +199,9 @@ func (o *order) accountIsBusy() bool {
 
 // send sends the message of a step. It repeats an update that was not taken, for example before a continue-as-new.
 func (o *order) send(ctx context.Context, s Step) {
-	root, value := o.currentRoot(), receipt(s.Path+"#0")
+	root, value := o.currentRoot(), receipt(fmt.Sprint(s.Path, "#", o.sendings.Add(1)))
 	for wait := lag / 2; pause(ctx, wait); wait = min(2*wait, 10*lag) {
+		sent := sentMessage{value, time.Now()}
 		if s.Do == Event {
 			if s.has(Garbled) {
 				o.sendGarbage(ctx, s)
@@ -195,7 +209,9 @@ func (o *order) send(ctx context.Context, s Step) {
 			if err := client.Raise(ctx, o.client, root, eventOf(s), value); ctx.Err() == nil {
 				o.tolerate("raise "+s.Path, err)
 				o.mu.Lock()
-				o.raised[s.Path] = err == nil
+				if o.raised[s.Path] = err == nil; err == nil {
+					o.messages[s.Path] = append(o.messages[s.Path], sent)
+				}
 				o.mu.Unlock()
 			}
 			return
@@ -203,7 +219,7 @@ func (o *order) send(ctx context.Context, s Step) {
 		reply, err := client.Update(ctx, o.client, root, updateOf(s), value)
 		if o.note("update %s: %q, %v", s.Path, reply, err); err == nil {
 			o.mu.Lock()
-			o.replies[s.Path] = append(o.replies[s.Path], reply)
+			o.replies[s.Path], o.messages[s.Path] = append(o.replies[s.Path], reply), append(o.messages[s.Path], sent)
 			o.mu.Unlock()
 			return
 		}
@@ -213,9 +229,13 @@ func (o *order) send(ctx context.Context, s Step) {
 // repair reports whether the cluster has accepted a repair, which begins a new life of the program.
 func (o *order) repair(r Repair, e *evidence) bool {
 	old := o.currentRoot()
-	o.ledger.setLife(e.life() + 1)
+	if r.Do != Interrupt { // whose run goes on while the operator reads
+		o.ledger.setLife(e.life() + 1)
+	}
 	var err error
 	switch r.Do {
+	case Rerun, RerunFirst, RerunLast, RerunWithParents, RerunChild, Interrupt:
+		err = o.rerun(old, r, e)
 	case Rewind, RewindRedo, RewindKeep, RewindFrom:
 		o.sweep(e)
 		if err = o.rewind(old, r, choices[r.Do]); errors.Is(err, client.ErrRefused) && o.overrules() {
@@ -224,31 +244,55 @@ func (o *order) repair(r Repair, e *evidence) bool {
 			}
 		}
 	case Restart:
-		_, err = o.client.Restart(o.ctx, old, client.AllowRepeats())
+		err = o.startAnew(e, func(repeats bool) (err error) {
+			if repeats {
+				_, err = o.client.Restart(o.ctx, old, client.AllowRepeats())
+			} else {
+				_, err = o.client.Restart(o.ctx, old)
+			}
+			return err
+		})
 	case Fork, ForkRedo:
 		id := old + "f"
 		o.ledger.own(id, old)
 		o.enrol(id, nil)
 		o.setRoot(id)
 		event := max(1, int(e.runs[old].HistoryEvents-1)*(10-r.Back)/10)
-		if err = fork(o.ctx, o.client, old, event, id, choices[r.Do]); errors.Is(err, client.ErrRefused) {
-			if err = fork(o.ctx, o.client, old, event, id, choices[r.Do].AllowRepeats()); err == nil {
-				e.withRepeats = append(e.withRepeats, e.life()+1)
+		err = o.startAnew(e, func(repeats bool) error {
+			if repeats {
+				return fork(o.ctx, o.client, old, event, id, choices[r.Do].AllowRepeats())
 			}
-		}
+			return fork(o.ctx, o.client, old, event, id, choices[r.Do])
+		})
 	}
 	if o.tolerate(string(r.Do), err); err != nil {
 		o.setRoot(old)
+		o.ledger.setLife(e.life())
 		return false
 	}
 	if o.meet(r.Do); r.Do == Restart || o.currentRoot() != old {
 		o.mu.Lock()
 		clear(o.raised)
 		clear(o.replies)
+		clear(o.messages)
 		o.mu.Unlock()
 	}
 	e.repairs = append(e.repairs, r.Do)
 	return true
+}
+
+// startAnew sends a restart or a fork. It allows repeats only after a refusal, and only an operator who may overrule does.
+func (o *order) startAnew(e *evidence, send func(repeats bool) error) error {
+	err := send(false)
+	if err == nil {
+		o.tally[noFlag]++
+	}
+	if errors.Is(err, client.ErrRefused) && (!slices.Contains(o.with, Reruns) || slices.Contains(o.with, Overrules)) {
+		if err = send(true); err == nil {
+			e.withRepeats = append(e.withRepeats, e.life()+1)
+		}
+	}
+	return err
 }
 
 func fork(ctx context.Context, c *client.Client, id reprise.InstanceID, event int, as reprise.InstanceID, undone history.Undone) error {

@@ -63,7 +63,8 @@ const (
 // Repair is an action of an operator.
 type Repair struct {
 	Do Feature
-	// Back is how many tenths of the history a fork leaves out. For RewindFrom, it chooses the step.
+	// Back is how many tenths of the history a fork leaves out. For RewindFrom, it chooses the step, and for a
+	// rerun also the decisions and the time.
 	Back int
 }
 

@@ -64,7 +64,7 @@ func (g Generator) Shrink(t testing.TB, p Problem, patience time.Duration, run f
 		s.tries = repeats
 	}
 	for _, setting := range whole.With {
-		if setting == Careless || setting == Guarded || setting == OldRules { // other rules would apply
+		if setting == Careless || setting == Guarded || setting == Reruns || setting == OldRules { // other rules would apply
 			continue
 		}
 		s.fails(Case{slices.DeleteFunc(slices.Clone(s.best.Case.With), func(f Feature) bool { return f == setting }), s.best.Case.Programs})

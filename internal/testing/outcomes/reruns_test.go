@@ -1,0 +1,77 @@
+//go:build long
+
+package outcomes
+
+import "testing"
+
+func rerunOf(r Repair, steps ...Step) Program { return Program{Steps: steps, Then: []Repair{r}} }
+
+// Back for the first step of a program, with the messages delivered or dropped.
+const delivering, dropping = 0, 10
+
+var (
+	approvesASummary = rerunOf(Repair{Rerun, dropping}, pay(), pay(), step(Event), pay())
+	// The rewind comes while the second step runs, after its effect.
+	interruptsAPayment = rerunOf(Repair{Interrupt, 4}, pay(), pay(Slow))
+)
+
+// TestReruns says which reruns must be accepted, and run on. The judge alone would accept a cluster that refuses all.
+func TestReruns(t *testing.T) {
+	struck := func(do Feature, at Moment) Step {
+		return Step{Do: Charge, With: features{NoUndo, Slow}, Fates: []Fate{{Do: do, At: at}}}
+	}
+	tests := []struct {
+		name    string
+		program Program
+		want    []string // each is counted once
+	}{
+		{"a dropped approval", approvesASummary, []string{"from Completed", "drop"}},
+		{"a delivered approval", rerunOf(Repair{Rerun, delivering}, pay(), step(Event), pay()), []string{"deliver"}},
+		{"a dropped update", rerunOf(Repair{Rerun, dropping}, step(Check), step(Update)), []string{"drop"}},
+		{"a running step", interruptsAPayment, []string{"from Running"}},
+		{"a failed run", rerunOf(Repair{Do: RerunFirst}, pay(), pay(), step(Fail)), []string{"from Failed"}},
+		{"a canceled run", rerunOf(Repair{Do: Rerun}, pay(), struck(Cancel, Acted), step(Sleep)), []string{"from Canceled"}},
+		{"a terminated run", rerunOf(Repair{Do: Rerun}, pay(), struck(Terminate, Acted), pay()), []string{"from Terminated"}},
+		{"a local step", rerunOf(Repair{Do: RerunLast}, pay(Local), pay(Local)), nil},
+		{"a call of an entity", rerunOf(Repair{Do: Rerun}, step(Book, NoUndo), step(Signal), pay()), nil},
+		{"a child", rerunOf(Repair{Do: Rerun}, block(Child, pay(), pay()), pay()), nil},
+		{"a crash at the rewind", rerunOf(Repair{Do: Rerun}, pay(), struck(Blackout, Rewound)), nil},
+	}
+	for _, with := range []features{{Workers}, {OldRules, OwnNames}} {
+		c := Case{With: append(with, Reruns)}
+		for i, test := range tests {
+			test.program.Number = i
+			c.Programs = append(c.Programs, test.program)
+		}
+		for i, got := range check(t, c).Rewinds {
+			for _, what := range append(tests[i].want, ranOn, namedResult) {
+				if got[what] != 1 {
+					t.Errorf("%s, with %v: got %v, want one of %q", tests[i].name, with, got, what)
+				}
+			}
+		}
+	}
+}
+
+func TestRestartsAndForksWithoutTheFlag(t *testing.T) {
+	programs := []Program{
+		repaired(Restart, pay(Down), pay()), repaired(Fork, pay(), pay()), // they repeat nothing
+		repaired(Restart, pay(), pay(Down)), rerunOf(Repair{Fork, 9}, pay(), pay()),
+	}
+	for i := range programs {
+		programs[i].Number = i
+	}
+	for i, got := range check(t, Case{With: features{Reruns}, Programs: programs}).Rewinds {
+		if accepted := got[noFlag] == 1; accepted != (i < 2) {
+			t.Errorf("%v: got %v", programs[i], got)
+		}
+	}
+}
+
+// The second rewind names a step whose kept result the code has claimed only after the new event had come.
+func TestMessageBeforeAClaimNeedsADecision(t *testing.T) {
+	p := Program{Then: []Repair{{RerunLast, dropping}, {Rerun, dropping}}, Steps: []Step{
+		step(Update), block(Parallel, step(Check), pay(), step(Event)),
+	}}
+	check(t, Case{With: features{Reruns, ReadsCode}, Programs: []Program{p}})
+}
