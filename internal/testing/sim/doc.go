@@ -22,6 +22,8 @@
 //   - a purge leaves nothing (G11)
 //   - a rewind runs no successful activity again, and an activity gets one result by hand (G4)
 //   - after a guarded rewind, no step runs that a fallback has replaced, and decisions let the run complete (G24)
+//   - a run that waits or has completed redoes the step that an operator names, once, and no other step; it does not get
+//     a dropped event (G24)
 //   - every open orchestration has a cause and advice, also under faults (G18)
 //   - the places that a queue counts are the runs that it has admitted, at every moment (G36)
 //   - no window of a limiter has too many permits, no attempt begins without one, and none waits for ever (G37)

@@ -292,6 +292,7 @@ func (l *ledger) code(node peer.NodeID) *reprise.Registry {
 	bindLimiters(r, func(ctx context.Context, done bool) { l.note(ctx, node, done) })
 	reprise.Bind(r, keepBook, runBook)
 	bindPurchases(r, l.workshop)
+	bindReviews(r, l.workshop)
 	reprise.Bind(r, breakable, runFragile)
 	reprise.Bind(r, delicate, l.workshop.work)
 	reprise.Bind(r, stuck, runStuck)

@@ -62,6 +62,7 @@ type Report struct {
 	Books       int // orchestrations that were sent updates, and closed
 	Rewound     int // rewinds that were acknowledged
 	Decided     int // decisions for runs that had parked after a guarded rewind
+	Rerun       int // runs that were rewound from a step that had succeeded
 	Freed       int // orchestrations that got a retry and a result by hand
 	OnWorkers   int // acknowledged starts of orchestrations on workers
 	OnGoWorkers int // effects of activities on Go workers
@@ -180,8 +181,8 @@ func (r Report) Void() string {
 // String summarizes the run in a few lines.
 func (r Report) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d: %d nodes with faults for %v: %d acknowledged starts, %d unknown, %d that collected events, %d payments and audits, %d canceled, %d that were updated, %d rewinds, %d decisions, %d freed by hand, %d on workers, %d scheduled times, %d lists, %d explanations, %d watched to their end, %d requests with a new time, %d restored from a backup, %d leaderships, %d stale entries refused, %d effects of activities, %d of them on Go workers\n",
-		r.Options.Seed, r.Options.Nodes, r.Options.Life, r.Acked, r.Unknown, r.Listed, r.Banked, r.Canceled, r.Books, r.Rewound, r.Decided, r.Freed, r.OnWorkers, r.OnTime, r.Lists, r.Explained, r.Followed, r.Restamped, r.Restored, r.Leaderships, r.Stale, r.Effects, r.OnGoWorkers)
+	fmt.Fprintf(&b, "seed %d: %d nodes with faults for %v: %d acknowledged starts, %d unknown, %d that collected events, %d payments and audits, %d canceled, %d that were updated, %d rewinds, %d decisions, %d reruns, %d freed by hand, %d on workers, %d scheduled times, %d lists, %d explanations, %d watched to their end, %d requests with a new time, %d restored from a backup, %d leaderships, %d stale entries refused, %d effects of activities, %d of them on Go workers\n",
+		r.Options.Seed, r.Options.Nodes, r.Options.Life, r.Acked, r.Unknown, r.Listed, r.Banked, r.Canceled, r.Books, r.Rewound, r.Decided, r.Rerun, r.Freed, r.OnWorkers, r.OnTime, r.Lists, r.Explained, r.Followed, r.Restamped, r.Restored, r.Leaderships, r.Stale, r.Effects, r.OnGoWorkers)
 	fmt.Fprintf(&b, "%d runs under old rules, %d admitted by queues, %d attempts with a permit, %d items of streams, %d retracted, %d kept at heartbeats\n", r.OldRules, r.Admitted, r.Permitted, r.Streamed, r.Retracted, r.Resumed)
 	b.WriteString("faults:")
 	for _, name := range slices.Sorted(maps.Keys(r.Faults)) {
@@ -221,7 +222,7 @@ func Run(o Options) Report {
 	onGoWorkers := 0
 	report := func() Report {
 		r := Report{
-			Options: o, Acked: len(load.acked), OldRules: load.oldRuns, Unknown: load.unknown, Listed: len(load.collected), Banked: len(load.banked), Canceled: len(load.canceled), Books: len(load.books), Rewound: int(load.rewound.Load()), Decided: int(load.decided.Load()), Freed: len(load.freed), OnWorkers: len(load.errands), OnTime: load.onTime, Lists: int(load.listed.Load()), Explained: int(load.explained.Load()), Followed: int(load.followed.Load()), Restamped: int(load.restamped.Load()), Leaderships: world.leaderships.count(),
+			Options: o, Acked: len(load.acked), OldRules: load.oldRuns, Unknown: load.unknown, Listed: len(load.collected), Banked: len(load.banked), Canceled: len(load.canceled), Books: len(load.books), Rewound: int(load.rewound.Load()), Decided: int(load.decided.Load()), Rerun: len(load.reruns), Freed: len(load.freed), OnWorkers: len(load.errands), OnTime: load.onTime, Lists: int(load.listed.Load()), Explained: int(load.explained.Load()), Followed: int(load.followed.Load()), Restamped: int(load.restamped.Load()), Leaderships: world.leaderships.count(),
 			Streamed: load.chats.words, Retracted: load.chats.retracted, Resumed: load.chats.resumed,
 			Admitted: world.places.countAdmitted(), Permitted: world.permits.countPermitted(), Stale: world.staleRejected(), OnGoWorkers: onGoWorkers, Faults: hurt.done, Problems: load.problems,
 		}
@@ -317,6 +318,7 @@ func Run(o Options) Report {
 		{"books", load.checkBooks},
 		{"repaired", load.checkRepaired},
 		{"purchases", load.checkPurchases},
+		{"reruns", load.checkReruns},
 		{"sealed", load.checkSealed},
 		{"freed", load.checkFreed},
 		{"streams", load.checkStreams},

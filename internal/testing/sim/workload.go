@@ -50,8 +50,10 @@ type workload struct {
 	decided   atomic.Int64 // decisions for runs that had parked after a guarded rewind
 	listed    atomic.Int64 // lists that were compared with what they must have
 	explained atomic.Int64 // answers to why an open orchestration does not move
-	beacons   beacons
-	chats     chats
+	// hasNewestLevel is set once the format level has risen.
+	hasNewestLevel atomic.Bool
+	beacons        beacons
+	chats          chats
 
 	mu        sync.Mutex // guards all below
 	acked     []*acked
@@ -67,6 +69,7 @@ type workload struct {
 	stocks    []*stock
 	repaired  []repairing
 	purchases []purchasing
+	reruns    []*rerunning
 	freed     []*freeing
 	errands   []startedErrand
 	journals  []journaling
@@ -115,6 +118,7 @@ func (l *workload) raiseLevel(ctx context.Context) {
 			level, err := n.UpgradeCluster(attempt)
 			cancel()
 			if err == nil && level == layout.FormatLevel {
+				l.hasNewestLevel.Store(true)
 				return
 			}
 		}
@@ -162,6 +166,8 @@ func (c *client) run(ctx context.Context) {
 		case n == 9 && c.rng.IntN(2) == 0:
 			if c.repair(); c.rng.IntN(2) == 0 {
 				c.purchase()
+			} else {
+				c.rerun()
 			}
 		case n == 9 && c.rng.IntN(2) == 0:
 			c.free(ctx)
