@@ -187,7 +187,7 @@ func (p *Past) forkWay(o Options) (Way, error) {
 		return w, Refuse(history.ObjectionUndone, "a saga has undone the very first step; restart the orchestration under a new ID instead")
 	}
 	w.unconfirmed = p.unconfirmedRedos(w.Undone, o)
-	return w, p.refuseUnconfirmed(w.unconfirmed, w.Undone)
+	return w, refuseUnconfirmed(w.unconfirmed)
 }
 
 // forkPoint returns the way to what a guard names. Without a point, its cut keeps all steps. A fork never gets the end.

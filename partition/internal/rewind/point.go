@@ -68,7 +68,7 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	}
 	err := RefuseUndone(w.Undone, choice)
 	if err == nil && w.Cut < p.forkedIn {
-		err = Refuse(history.ObjectionKeepOnly, "a saga has undone a step from before the fork, which cannot run again; %s", keepOrRestart)
+		err = Refuse(history.ObjectionUndone, "a saga has undone a step from before the fork, which cannot run again; %s", keepOrRestart)
 	}
 	if err == nil {
 		w.unconfirmed = p.unconfirmedRedos(w.Undone, o)
