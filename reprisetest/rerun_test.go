@@ -329,6 +329,9 @@ func TestRerunNeedsADecisionForAnApproval(t *testing.T) {
 		if err != nil || len(dropped) != 1 || string(dropped[0].Input) != `"ok"` {
 			t.Fatalf("dropped are %+v, %v", dropped, err)
 		}
+		if why, err := d.Client().Why(t.Context(), "order"); !strings.Contains(fmt.Sprint(why.Sentences), "were dropped") {
+			t.Errorf("why says %q, %v", why.Sentences, err)
+		}
 		d.is(d.approve(), "7", "send(7)")
 	})
 }

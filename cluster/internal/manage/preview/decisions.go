@@ -22,7 +22,7 @@ func claims(f api.Forecast) bool {
 func ofDecisions(f api.Forecast, g *history.Guard) history.Preview {
 	if f.Obstacle != "" {
 		if p := f.Rewind.Plan; p != nil && len(p.Objections) == 0 {
-			if p.Objections = []history.Objection{history.ObjectionImpossible}; g.With().From != "" {
+			if p.Objections = []history.Objection{history.ObjectionImpossible}; g.With().From != "" { // a leader of release 0.6
 				p.Objections[0] = history.ObjectionFrom
 			}
 		}
