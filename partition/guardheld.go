@@ -111,8 +111,10 @@ func (g *guarded) intercept(e history.Event) (done bool, err error) {
 	intent, acts := history.IntentOf(e.Body)
 	switch again := g.fx.again; {
 	case again != nil && again.Mark != nil && acts:
-		if again.Mark.IsRedone() && e.Body.Kind() != history.KindTaskScheduled { // a child begins anew
-			g.fx.again = nil
+		if again.Mark.IsRedone() { // nothing has happened under its new key, and a child begins anew
+			if again.Unclear = false; e.Body.Kind() != history.KindTaskScheduled {
+				g.fx.again = nil
+			}
 		}
 		return g.holdAs(e, again.Mark, intent.Target)
 	case !acts || rewind.IsFurtherTry(e.Body): // its first try was allowed

@@ -31,7 +31,7 @@ func askThen(more bureauCode) bureauCode {
 func TestRerunMindsWhatCannotBeStopped(t *testing.T) {
 	for objection, more := range map[string]bureauCode{
 		"may have begun": func(o *reprise.Orchestration) (string, error) {
-			return bureauSend.Call(o, "slow", reprise.Local(), reprise.AtMostOnce(), reprise.StartToClose(time.Hour))
+			return bureauSend.Call(o, "slow", reprise.Local(), reprise.Timeout(time.Hour))
 		},
 		"together with its sub-orchestrations": func(o *reprise.Orchestration) (string, error) { return bureauChild.Call(o, "slow") },
 	} {
@@ -100,7 +100,9 @@ func TestRerunOfARunThatIsParkedAwayFromItsQueue(t *testing.T) {
 			if changed.Load() {
 				return bureauSend.Call(o, "new")
 			}
-			return "", o.OutsideQueue(func() error { return o.Sleep(2 * time.Minute) })
+			var err error
+			o.WithoutPlace(func() { err = o.Sleep(2 * time.Minute) })
+			return "", err
 		}))
 		d.is(d.start(client.InQueue(graceQueue, "")), "Running", "ask(q)")
 		changed.Store(true)
@@ -145,9 +147,9 @@ func TestRerunWithAnUpdateThatHasItsReply(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
 				answer, err := bureauAsk.Call(o, "q")
-				signed, failed := bureauSign.Await(o)
+				signed, failed := bureauSign.Receive(o).Await(o)
 				if failed == nil {
-					signed.Reply(o, answer, nil)
+					signed.Reply(answer, nil)
 				}
 				return answer, errors.Join(err, failed)
 			})
