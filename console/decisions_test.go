@@ -104,7 +104,7 @@ func TestRewindFromAStep(t *testing.T) {
 		s.dialog("id=a&action=rewind&from=99", "to go back to")
 		s.dialog(s.clickOn(payout, "price", "Rerun from here…", "Let it run again"), "runs again with the same idempotency key")
 		s.dialog(s.clickOn(payout, "Rewind…", "Rewind from here"), "waits its whole time again")
-		s.confirm(s.dialog(s.clickOn(payout, "timer", "Rerun from here…"), "waits its whole time again"), "before the rewind")
+		s.confirm(s.dialog(s.clickOn(payout, "timer", "Rerun from here…", "Let it run again"), "waits its whole time again"), "before the rewind")
 	})
 }
 

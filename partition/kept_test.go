@@ -13,6 +13,8 @@ func charge(id int32, input string) history.Event {
 	return history.Event{ID: id, Body: &history.TaskScheduled{Name: "charge", Input: history.Payload(input)}}
 }
 
+var opensGate = RewindOptions{Guard: new(history.Guard).With(history.Decision{Choice: history.RunAgain, Step: "gate"})}
+
 // rewoundCharges returns an instance that has charged each input, has failed, and was rewound. The result of a charge
 // is its input and its place.
 func rewoundCharges(t *testing.T, inputs ...string) (*mapStore, *Record) {
@@ -30,7 +32,7 @@ func rewoundCharges(t *testing.T, inputs ...string) (*mapStore, *Record) {
 	apply(t, s, r, Turn{Began: at(0), Episode: history.Episode{Decided: []history.Event{{Body: &history.TaskScheduled{Name: "gate", Retry: policy}}}}})
 	apply(t, s, r, Turn{Began: at(1), Messages: []*InboxMessage{{Event: event(&history.TaskFailed{Failure: failure})}}, Episode: history.Episode{Decided: charges}})
 	apply(t, s, r, Turn{Began: at(2), Messages: results, Episode: history.Episode{Decided: []history.Event{end}}})
-	if _, err := Rewind(s, anAddress, r, RewindOptions{Guard: new(history.Guard).With(history.Decision{Choice: history.RunAgain, Step: "gate"})}, at(3)); err != nil {
+	if _, err := Rewind(s, anAddress, r, opensGate, at(3)); err != nil {
 		t.Fatal(err)
 	}
 	return s, r
@@ -65,7 +67,7 @@ func TestKeptResultOutlastsItsCancellation(t *testing.T) {
 	apply(t, s, r, Turn{Began: at(4), Messages: []*InboxMessage{{Event: event(&history.TaskFailed{Failure: failure})}}, Episode: history.Episode{Decided: []history.Event{
 		charge(1, "a"), {ID: 2, Body: &history.TaskCanceled{TaskID: 1}}, {ID: 3, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: failure}},
 	}}})
-	if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(4)); err != nil {
+	if _, err := Rewind(s, anAddress, r, opensGate, at(4)); err != nil {
 		t.Fatal(err)
 	}
 	wantResults(t, s, r, history.Episode{Decided: []history.Event{charge(1, "a")}}, "a1")

@@ -49,12 +49,13 @@ func TestRewindPaysOnceIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 		code    kioskCode
 		undone  history.Undone
 		effects string
+		fails   bool // it needs no further decision
 		second  bool // the first rewind fails again at once
 	}{
 		"a late event after a retry": {code: besideParcel(func(o *reprise.Orchestration) error {
 			_, err := kioskDo.Call(o, "90", retryCharge)
 			return errors.Join(err, payInTime(o))
-		}), effects: "90 invoice"},
+		}), effects: "90 invoice", fails: true},
 		"a later try of a child has paid": {code: besideParcel(func(o *reprise.Orchestration) error {
 			_, err := checkout.Call(o, "90", retryCharge)
 			return err
@@ -122,7 +123,7 @@ func TestRewindPaysOnceIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 				}
 				opts := decide(history.KeepFailure, parcel.Name())
 				opts.Undone = c.undone
-				if state := rewindsTo(t, w.Client(), opts); state != "asks" {
+				if state := rewindsTo(t, w.Client(), opts); c.fails && state != "Failed" || !c.fails && state != "asks" {
 					t.Errorf("the order is %s", state)
 				}
 				w.hasDone("")

@@ -71,10 +71,10 @@ func TestRewindRepeatsNoStepThatTheCodeHasReplaced(t *testing.T) {
 		}, true},
 		"timeout in the wait for a retry": {func(o *reprise.Orchestration) error {
 			return timesOut(o, card.Start(o, "blocked", late))
-		}, true},
+		}, false},
 		"timeout in the wait for the retry of a child": {func(o *reprise.Orchestration) error {
 			return timesOut(o, payment.Start(o, "blocked", late))
-		}, true},
+		}, false},
 		"time limit that is kept": {func(o *reprise.Orchestration) error {
 			_, declined := card.Call(o, "blocked")
 			_, err := reprise.WithTimeout(o, time.Hour, think.Start(o, ""))

@@ -151,7 +151,7 @@ func TestQueueOrdersStartTimesAndRewoundChildren(t *testing.T) {
 				}
 				time.Sleep(time.Until(due) - time.Millisecond) // simulated; they fall due during the outage
 				w.crash("c")
-				if err := a.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref}); err != nil {
+				if err := a.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "fails-until-repaired")}); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(10 * time.Second) // simulated; until all are rewound

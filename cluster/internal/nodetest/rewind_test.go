@@ -160,6 +160,7 @@ func TestRewindThroughACrash(t *testing.T) {
 		w.mu.Unlock()
 		for i := range count {
 			req := api.RewindRequest{Instance: id(i), Reason: "parts have come", Identity: api.RequestIdentity{ID: fmt.Sprint("w", i), Sent: time.Now()}}
+			req.Guard = decide(history.RunAgain, assemble.Name(), "wheel")
 			if err := w.nodes["a"].Rewind(w.within(time.Minute), req); err != nil {
 				t.Fatalf("rewind %d: %v", i, err)
 			}

@@ -51,6 +51,7 @@ func runSteps(o *reprise.Orchestration, script string) (int, error) {
 
 func TestRewindKeepsChildrenWithGeneratedIDs(t *testing.T) {
 	dose.FullOnly(t, "it keeps a whole cluster busy for long")
+	again := decide(history.RunAgain, scene.Name())
 	for _, c := range []struct {
 		name       string
 		scripts    []string // the code at first, and at each rewind
@@ -63,11 +64,11 @@ func TestRewindKeepsChildrenWithGeneratedIDs(t *testing.T) {
 		// Under new rules, a child is canceled before it begins. A preview cannot tell it from one that was purged.
 		neverBegins bool
 	}{
-		{name: "completed and failed", scripts: []string{"coded completes fails", "coded completes fails"}, guard: decide(history.RunAgain, cueCoded.Name()), children: 2},
+		{name: "completed and failed", scripts: []string{"coded completes fails", "coded completes fails"}, guard: decide(history.RunAgain, cueCoded.Name(), cueBad.Name(), scene.Name()), children: 2},
 		{name: "running", scripts: []string{"slow bug", "step slow"}, children: 1},
 		{name: "detached", scripts: []string{"detach bug", "step detach+tell"}, children: 1, left: 1},
-		{name: "equal", scripts: []string{"completes completes bug", "step completes completes completes"}, children: 3},
-		{name: "number taken", scripts: []string{"completes bug", "slow completes bug", "step completes slow"}, neverBegins: true, children: 2},
+		{name: "equal", scripts: []string{"completes completes bug", "step completes completes completes"}, guard: again, children: 3},
+		{name: "number taken", scripts: []string{"completes bug", "slow completes bug", "step completes slow"}, guard: again, neverBegins: true, children: 2},
 		{name: "second rewind", scripts: []string{"completes bug", "bug", "step completes"}, children: 1},
 		{name: "dropped", scripts: []string{"completes detach+tell bug", "step"}, guard: decide(history.Ignore, scene.Name(), item.Name()), canceled: 1, children: 2, left: 1},
 		{name: "large input", scripts: []string{"completes bug", "step completes"}, inputBytes: 9 << 20, children: 1},

@@ -20,6 +20,8 @@ import (
 	"github.com/reprise-run/reprise/internal/goworker"
 )
 
+var shipAgain = history.Decision{Choice: history.RunAgain, Step: "ship"}
+
 func TestGuardedRewindReadsTheClockAgain(t *testing.T) {
 	inEachOutlet(t, func(s *outlet) {
 		s.fails(func(o *reprise.Orchestration) error {
@@ -34,8 +36,8 @@ func TestGuardedRewindReadsTheClockAgain(t *testing.T) {
 			_, err := shipped.Await(o)
 			return errors.Join(err, mailErr)
 		}, "ship 1")
-		s.plans(history.PlanProposed, "ship same-key, pay result-kept, mail unclaimed")
-		s.rewind()
+		s.plans(history.PlanProposed, "ship overtaken, pay result-kept, mail unclaimed")
+		s.rewind(shipAgain)
 		s.completes("pay order, mail invoice, ship 1")
 	})
 }
@@ -72,8 +74,6 @@ func TestGuardedRewindOfAllSlotsOfAMap(t *testing.T) {
 				s.deploy(s.ships("1 22 333 other"))
 			}
 			s.rewind()
-			s.parks(plan, "ship 333, ship 4444")
-			s.rewind(history.Decision{Choice: history.RunAgain, Step: "ship"})
 			if changed { // the later items stay guarded
 				s.parks("ship other-input", all)
 				s.rewind(history.Decision{Choice: history.KeepResult, Step: "ship"})
@@ -120,10 +120,8 @@ func TestGuardedRewindAfterAnotherCardHasPaid(t *testing.T) {
 			}
 			return nil
 		}, "pay A", "ship 1")
-		s.plans(history.PlanProposed, "pay same-key, pay unclaimed, ship same-key")
 		s.undone = s.undone.AllowRepeats() // that does not switch the guard off
-		s.rewind()
-		s.parks("pay same-key, pay unclaimed, ship same-key", "pay B")
+		s.plans(history.PlanProposed, "pay overtaken, pay unclaimed, ship same-key")
 		s.rewind(history.Decision{Choice: history.KeepFailure, Step: "pay"})
 		s.completes("pay B, ship 1")
 	})
@@ -152,8 +150,8 @@ func TestGuardedRewindWithAnotherInput(t *testing.T) {
 			inEachOutlet(t, func(s *outlet) {
 				s.fails(s.pays("100"), "ship 1")
 				s.deploy(s.pays("119"))
-				s.rewind()
-				pay := s.parks("ship same-key, pay other-input", "mail invoice, pay 100").Steps[1]
+				s.rewind(shipAgain)
+				pay := s.parks("pay other-input", "mail invoice, pay 100, ship 1").Steps[0]
 				if string(pay.Input) != `"100"` || string(pay.NewInput) != `"119"` || !slices.Contains(pay.Choices, history.KeepResult) {
 					s.t.Errorf("the inputs are %s and %s, and the choices %v", pay.Input, pay.NewInput, pay.Choices)
 				}
@@ -339,7 +337,7 @@ func (s *outlet) plans(stage history.PlanStage, want string) *history.Plan {
 	for _, step := range p.Steps {
 		steps = append(steps, fmt.Sprint(step.Name, " ", step.Reason))
 	}
-	if got := strings.Join(steps, ", "); got != want || p.Stage != stage || !p.Guarded || len(p.Objections) > 0 {
+	if got := strings.Join(steps, ", "); got != want || p.Stage != stage || !p.Guarded || len(p.Objections) > 0 != strings.Contains(want, "overtaken") {
 		s.t.Errorf("want the %s plan %q, got %q: %+v", stage, want, got, p)
 	}
 	return p

@@ -60,8 +60,9 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 				t.Fatalf("%v, %v", got.Status, err)
 			}
 		}
+		var guard *history.Guard
 		rewind := func(choice history.Undone, want error) {
-			if err := w.nodes["a"].Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Undone: choice}); !errors.Is(err, want) {
+			if err := w.nodes["a"].Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Undone: choice, Guard: guard}); !errors.Is(err, want) {
 				t.Fatalf("rewind with %q: %v, want %v", choice, err, want)
 			}
 		}
@@ -73,7 +74,7 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); !errors.Is(err, api.ErrNotForkable) {
 			t.Errorf("fork without fitting code: %v", err)
 		}
-		if p, err := w.nodes["a"].Preview(w.within(time.Minute), ref, history.Change{Action: history.Rewind, Undone: history.KeepUndone}); err != nil || p.Refusal != "" {
+		if p, err := w.nodes["a"].Preview(w.within(time.Minute), ref, history.Change{Action: history.Rewind, Undone: history.KeepUndone, Guard: decide(history.RunAgain, do.Name())}); err != nil || p.Refusal != "" {
 			t.Errorf("keep without fitting code: %+v, %v", p, err)
 		}
 		changed.Store(false)
@@ -82,6 +83,7 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 		}
 		rewind("", api.ErrNotRewindable)
 		rewind("again", api.ErrInvalid)
+		guard = decide(history.Redo, "0") // an old history does not tell that it has read its key
 		rewind(history.RedoUndone, nil)
 		w.crash("b")
 		ends(history.Completed)

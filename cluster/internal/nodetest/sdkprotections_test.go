@@ -116,7 +116,10 @@ func TestHubGuardsRewinds(t *testing.T) {
 		if p.must(err); !preview.Plan.Guarded {
 			t.Errorf("the plan is %+v", preview.Plan)
 		}
-		p.must(n.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref}))
+		if err := n.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref}); !errors.Is(err, api.ErrNotRewindable) {
+			t.Errorf("without a decision: %v", err)
+		}
+		p.must(n.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Guard: decide(history.KeepFailure, "ship")}))
 		shipped := false
 		for quiet := time.After(10 * time.Second); quiet != nil; {
 			select {

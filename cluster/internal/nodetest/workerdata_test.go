@@ -311,7 +311,7 @@ func TestRewindStartsNoInvalidChild(t *testing.T) {
 		p.decide(p.next(), endActionOf(history.Failed, &dt.CompleteOrchestrationAction{FailureDetails: &dt.TaskFailureDetails{ErrorMessage: "broken"}}))
 		w.endsAs(ref, history.Failed, "")
 
-		p.must(w.nodes["n1"].Rewind(t.Context(), api.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "flaky")}))
+		p.must(w.nodes["n1"].Rewind(t.Context(), api.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "flaky", "child")}))
 		w.checkRows()
 		if step = p.next(); failureOfCall(step) == nil {
 			t.Fatalf("got %v, want the failure of the call", step)

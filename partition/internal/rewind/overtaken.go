@@ -88,14 +88,13 @@ func (w *Plan) markOvertaken() {
 			}
 			together = nil
 		}
-		succeeded := false // if a later try has, and this one still runs again, the tries were a loop
 		for _, s := range slices.Backward(tries[first]) {
 			m := w.marks[s.first()]
 			if s.kind() == history.StepWait || m.IsForgottenUndo() {
 				continue
 			}
-			m.overtaken = m.Again && !s.completed() && (succeeded || later.overtake(itemsOf(first)))
-			m.dormant, succeeded = m.overtaken && !w.reruns(s), succeeded || s.completed() && !s.last().Void
+			m.overtaken = m.Again && !s.completed() && (acted || later.overtake(itemsOf(first))) // a later try has other keys
+			m.dormant = m.overtaken && !w.reruns(s)
 			gone := s.last().Void && m.Step.Before == history.WasUndone || w.Held[s.number()] && s.first().Row < w.Cut && s.last().Outcome == nil
 			acted = acted || s.mayHaveActed() && !gone && (!m.InForce || m.MustBeClaimed(w.Guard))
 			again = again || w.reruns(s) && !m.KeepsFailure(w.Guard) && (w.hasNews || s.first().Row < w.Cut)
