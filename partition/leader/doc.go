@@ -29,7 +29,7 @@
 //   - Starts and messages: start.go, usedids.go, mismatch.go, send.go, nextrun.go, raise.go, eventbytes.go, looks.go, updates.go,
 //     refusals.go, replies.go, queries.go
 //   - Requests of operators: cancel.go, terminate.go, suspend.go, restart.go, rewind.go, guard.go, kept.go, fork.go,
-//     repair.go, letfail.go, tag.go, tocheck.go, forecast.go, strayturns.go
+//     repair.go, letfail.go, tag.go, tocheck.go, forecast.go, strayturns.go, largerewinds.go
 //   - Reading one instance: readers.go, payloadreads.go, status.go, history.go, timeline.go, waiters.go,
 //     watch.go, sentstarts.go
 //   - Why an instance waits: causes.go, retrycauses.go, untaken.go, attempts.go, queuereports.go
