@@ -27,15 +27,15 @@ var (
 		Summary: "Lets the code of a suspended orchestration run again.",
 	})
 	Rewind = declare[RewindParams, None](Operation{
-		Name: "Rewind", Need: Operator, Effect: Changes,
+		Name: "Rewind", Need: Operator, Effect: Changes, Slow: true,
 		Summary: "Lets an orchestration run on from before its failure, or from any step that you name.",
 	})
 	Restart = declare[RestartParams, OneInstance](Operation{
-		Name: "Restart", Need: Operator, Effect: Deletes, Adds: true,
+		Name: "Restart", Need: Operator, Effect: Deletes, Adds: true, Slow: true,
 		Summary: "Starts an orchestration again with its old input, which repeats all its steps.",
 	})
 	Fork = declare[ForkParams, Forked](Operation{
-		Name: "Fork", Need: Operator, Effect: Changes, Adds: true,
+		Name: "Fork", Need: Operator, Effect: Changes, Adds: true, Slow: true,
 		Summary: "Starts an orchestration that begins with a part of another one's history.",
 	})
 	Purge = declare[PurgeParams, Purged](Operation{

@@ -57,6 +57,15 @@ func loadInstance(ctx context.Context, v *visit) (any, error) {
 // Children returns the filter for its children.
 func (in instance) Children() client.Filter { return childrenOf(in.Instance) }
 
+// NextIfEarlier returns the successor of an earlier execution, unless that is the current one, whose page names none.
+func (in instance) NextIfEarlier() history.ExecutionID {
+	next := in.AsEarlier().Next
+	if !slices.ContainsFunc(in.Earlier, func(e history.EarlierExecution) bool { return e.ID == next }) {
+		return ""
+	}
+	return next
+}
+
 // Origins returns the first parts of its failure that say where it happened.
 func (in instance) Origins() (all []*history.Failure) {
 	for f := range in.Failure.All() {

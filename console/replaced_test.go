@@ -21,14 +21,14 @@ import (
 // A run fails, is rewound and completes, and is restarted. Each execution shows its own outcome, and names the next one.
 func TestReplacedExecutions(t *testing.T) {
 	r, sum := reprise.NewRegistry(), reprise.NewOrchestrator[string, string]("sum")
-	answers := []string{"", "wrong summary", "right summary"}
-	reprise.Bind(r, step, func(context.Context, string) (answer string, err error) {
-		if answer, answers = answers[0], answers[1:]; answer == "" {
-			err = reprise.NewError("down", "the model is down")
+	ask, answer := reprise.NewActivity[string, string]("ask"), ""
+	reprise.Bind(r, ask, func(context.Context, string) (string, error) {
+		if answer == "" {
+			return "", reprise.NewError("down", "the model is down")
 		}
-		return answer, err
+		return answer, nil
 	})
-	reprise.Bind(r, sum, func(o *reprise.Orchestration, text string) (string, error) { return step.Call(o, text) })
+	reprise.Bind(r, sum, func(o *reprise.Orchestration, text string) (string, error) { return ask.Call(o, text) })
 	synctest.Test(t, func(t *testing.T) {
 		ctx, c, mux := t.Context(), reprisetest.Start(t, r).Client(), http.NewServeMux()
 		mux.Handle("/admin/flows/", console.New(c))
@@ -42,9 +42,11 @@ func TestReplacedExecutions(t *testing.T) {
 		}
 		_, err := client.Run(ctx, s.client, sum, "a text", client.WithID("o1"))
 		ended(err)
+		answer = "wrong summary"
 		ended(s.client.Rewind(ctx, "o1", ""))
-		s.confirm(s.dialog("id=o1&action=restart&undone=%2Brepeats", "Restart"), "o1")
-		ended(nil)
+		answer = "right summary"
+		_, err = s.client.Restart(ctx, "o1", client.AllowRepeats())
+		ended(err)
 
 		const page = "instance?hub=shop&id=o1"
 		s.expect(s.ask(page, nil), http.StatusOK, "right summary")
@@ -72,7 +74,9 @@ func TestReplacedExecutions(t *testing.T) {
 				t.Errorf("the page of execution %d has the result or the actions of the current one: %s", i, text)
 			}
 		}
-		s.expect(s.ask("export?hub=shop&id=o1&payload=result&execution="+string(ids[1]), nil), http.StatusOK, "wrong summary")
+		if file := s.ask("export?hub=shop&id=o1&payload=result&execution="+string(ids[1]), nil).Body.String(); file != `"wrong summary"` {
+			t.Errorf("the old result is downloaded as %s", file)
+		}
 		if _, err := s.client.StatusOf(ctx, "o1", "ff"); !errors.Is(err, client.ErrNotFound) {
 			t.Errorf("an unknown execution: %v", err)
 		}

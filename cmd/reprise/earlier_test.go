@@ -61,7 +61,7 @@ func TestEarlierExecutions(t *testing.T) {
 	}
 	id, file := string(status.EarlierExecutions[0].ID), filepath.Join(t.TempDir(), "w.json")
 	says(0, "status w", id)
-	for _, line := range []string{"history w", "history w -o json", "history w --limit 5", "timeline w"} {
+	for _, line := range []string{"history w", "history w -o json", "history w --limit 5", "timeline w", "status w"} {
 		says(0, line+" --execution "+id, "monday")
 		says(3, line+" --execution ff", "it has no execution")
 	}

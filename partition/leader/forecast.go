@@ -124,14 +124,11 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 			return nil
 		}
 		var taken need
-		if taken, err = rd.takeForRead(ctx, rec.Bytes); err != nil {
+		if taken, err = rd.takeForRead(ctx, rewindBytes(rec)/replayCopies); err != nil {
 			return err
 		}
 		defer taken.give()
-		counted := struct {
-			partition.Reader
-			*rewindMemory
-		}{s, takeForRewind(&rd.cfg.Memory, s, 0)}
+		counted := takeForRewind(&rd.cfg.Memory, untilDone{s, rd.ctx}, 0)
 		defer counted.give()
 		o := partition.RewindOptions{Undone: req.Undone, Notes: findingsAbout(req.Found, rec).Notes, Guard: req.Guard, WithParent: child != nil}
 		o.BelowRerunLevel = rd.cfg.formatLevel() < history.RerunLevel

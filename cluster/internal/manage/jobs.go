@@ -187,13 +187,14 @@ func (r *JobRunner) Matching(ctx context.Context, j jobs.Job, ids []history.Inst
 	return still, nil
 }
 
-// changeTimeout is how long a job waits for one instance, before it tries again.
-const changeTimeout = 30 * time.Second
+// changeTimeout is how long a job waits for one instance, before it tries again. slowChangeTimeout is for a change that
+// reads a whole tree or history, because another attempt would begin anew.
+const changeTimeout, slowChangeTimeout = 30 * time.Second, 10 * time.Minute
 
 // bulkRewind describes a job of rewinds, so that it can leave children to the rewinds of their parents.
 func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRewind {
 	return family.BulkRewind{ID: id, Filter: j.Filter, AnyStatus: j.Change.HasPoint(), Reaches: func(ctx context.Context, ref api.InstanceRef) ([]history.InstanceID, error) {
-		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, slowChangeTimeout)
 		defer cancel()
 		plan, err := r.repairs.planRewind(ctx, ref, j.Change.Undone, withGuard(j.Change).Guard)
 		if errors.Is(jobError(ctx, err), jobs.ErrAgain) {
@@ -264,8 +265,8 @@ func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of api.Ins
 func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance api.InstanceRef, identity api.RequestIdentity) (below int64, err error) {
 	identity.ByActivity = true
 	timeout := changeTimeout
-	if c.Recursive { // another attempt would walk and search the tree from its beginning
-		timeout = 10 * time.Minute
+	if c.Recursive || c.Action == history.Rewind || c.Action == history.Restart {
+		timeout = slowChangeTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
