@@ -29,15 +29,16 @@ func TestMain(m *testing.M) {
 		bindLimited(r)
 	}
 	testcluster.Main(map[string]func(){
-		"node":         func() { testcluster.RunNode(binding) },
-		"slow disk":    func() { testcluster.RunNode(binding, slowDisk) },
-		"plain node":   func() { testcluster.RunNode(func(*reprise.Registry) {}) },
-		"busy":         keepCoreBusy,
-		"go worker":    runGoWorker,
-		lifeRole:       runLifeNode,
-		openRunsRole:   func() { testcluster.RunNode(bindOpenRuns, allowSlowLocals) },
-		openWorkerRole: func() { runOpenWorker() },
-		"memory":       func() { testcluster.RunNode(func(r *reprise.Registry) { bindMemory(r, testcluster.Self().Extra) }) },
+		"node":           func() { testcluster.RunNode(binding) },
+		"slow disk":      func() { testcluster.RunNode(binding, slowDisk) },
+		"plain node":     func() { testcluster.RunNode(func(*reprise.Registry) {}) },
+		"busy":           keepCoreBusy,
+		"go worker":      runGoWorker,
+		lifeRole:         runLifeNode,
+		openRunsRole:     func() { testcluster.RunNode(bindOpenRuns, allowSlowLocals) },
+		openWorkerRole:   func() { runOpenWorker() },
+		claimsWorkerRole: runClaimsWorker,
+		"memory":         func() { testcluster.RunNode(func(r *reprise.Registry) { bindMemory(r, testcluster.Self().Extra) }) },
 	})
 	os.Exit(heavy.Run(m))
 }
