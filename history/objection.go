@@ -30,9 +30,6 @@ const (
 	ObjectionImpossible Objection = "impossible"
 )
 
-// ObjectionKeepOnly is [ObjectionUndone] for steps that cannot be redone.
-const ObjectionKeepOnly = ObjectionUndone
-
 // olderObjections are the codes of release 0.6. Its leaders send them, and its jobs have stored them.
 var olderObjections = map[Objection]Objection{
 	"at-most-once": ObjectionRepeats, "unanswered": ObjectionRepeats, "child-gone": ObjectionRepeats, "taken-id": ObjectionRepeats,

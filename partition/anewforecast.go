@@ -12,7 +12,7 @@ func ForecastAnew(s Reader, a Address, r *Record, action history.Action, o Rewin
 	if err != nil {
 		return history.RewindForecast{Unread: err.Error()}, nil
 	}
-	plan, err := p.PlanAnew(a.ID, action, rewind.Options{Choice: o.Undone, Guard: o.Guard})
+	plan, err := p.PlanAnew(a.ID, action, rewind.Options{Choice: o.Undone, Guard: o.Guard, FailuresOnly: o.BelowRerunLevel})
 	f.Plan, f.Unrepeatable = plan.Table, plan.Unrepeatable
 	if o.WithParent && !r.InFirstExecution() {
 		f.Unread = "it has continued as new, and would begin with its first execution"
