@@ -111,12 +111,23 @@ var bugs = []plantedBug{
 		"if len(w.Unrepeatable) == 0 {", "if BUG || len(w.Unrepeatable) == 0 {", []Rule{callActsOnce}, features{Guarded, AtMostOnce, AnswerLost}},
 	{restartsChild, "cluster/internal/manage/preview/rewind.go",
 		"req.Child.MustExist &&", "req.Child.MustExist && !BUG &&", []Rule{callActsOnce}, nil},
-	{"a fork needs no confirmation", "cluster/internal/manage/anew.go",
-		"rp.planAnew(ctx, req.Instance, c, req.As); err", "rp.planAnew(ctx, req.Instance, map[bool]history.Change{false: c, true: {Action: c.Action, Undone: c.Undone.AllowRepeats(), Guard: c.Guard}}[BUG], req.As); err", []Rule{callActsOnce}, features{Fork}},
+	{"a restart or a fork needs no confirmation", "cluster/internal/manage/anew.go",
+		"rp.planAnew(ctx, req.Instance, c, req.As); err", "rp.planAnew(ctx, req.Instance, map[bool]history.Change{false: c, true: {Action: c.Action, Undone: c.Undone.AllowRepeats(), Guard: c.Guard}}[BUG], req.As); err", []Rule{callActsOnce}, features{Fork, Restart}},
 	{forgetsLock, "partition/rewindplan.go",
 		"(*history.EntityLockRequested); ok &&", "(*history.EntityLockRequested); ok && !BUG &&", []Rule{lockIsExclusive}, features{Guarded}},
 	{resendsCall, "partition/internal/rewind/objections.go",
 		"ok && w.isUnanswered(d)", "ok && !BUG && w.isUnanswered(d)", []Rule{callActsOnce}, features{Guarded, OldRules}},
+
+	{keepsKey, "partition/internal/rewind/stepkeys.go",
+		"if !key.IsZero() && !listed[key] {", "if !BUG && !key.IsZero() && !listed[key] {", []Rule{namedActsAnew}, features{Reruns}},
+	{redoesLater, "partition/internal/rewind/redo.go",
+		"if s.completed() && (chosen ||", "if s.completed() && (chosen || BUG && w.anew && s.number() > w.from.ID ||", []Rule{callActsOnce}, features{Reruns}},
+	{deliversDropped, "partition/internal/rewind/messages.go",
+		"return w.dropped[e.Body]", "return !BUG && w.dropped[e.Body]", []Rule{messageIsCurrent}, features{Reruns}},
+	{asksForNoMessage, "partition/internal/rewind/messages.go",
+		"if len(w.redone) == 0 {", "if BUG || len(w.redone) == 0 {", []Rule{messageIsCurrent}, features{Reruns}},
+	{rekeysRunning, "partition/internal/rewind/tries.go",
+		"t.Key = w.Past.keyOf(d, t.First)", `if t.Key = w.Past.keyOf(d, t.First); BUG && d.Outcome == nil { t.Key += "x" }`, []Rule{callActsOnce}, features{Reruns}},
 
 	{"a rewind overlooks the other runs of its schedule", "cluster/internal/manage/rewind.go",
 		"send := func() error {", "if BUG { _, err := route.Rewind.Invoke(ctx, rp.router, req); return err }; send := func() error {", []Rule{runsTakeTurns}, features{Billing}},
@@ -161,6 +172,12 @@ const (
 	forgetsLock   = "a rewind goes back into a critical section"
 	resendsCall   = "a rewind sends an unanswered call again"
 
+	keepsKey         = "a redone step keeps its key"
+	redoesLater      = "a step after a redone one is not claimed"
+	deliversDropped  = "a dropped message is delivered"
+	asksForNoMessage = "a message after a redone step needs no decision"
+	rekeysRunning    = "a running step gets a new key"
+
 	holdsBackground = "a finishing block holds back a sleep in the background"
 	holdsHandler    = "a finishing block holds back a sleep for an update"
 
@@ -172,7 +189,9 @@ const (
 var programForBug = map[string]Program{
 	passesNewStep: changesInput, restartsChild: losesChild, runsTimers: hedgeWaits, forgetsLock: failsInSection, resendsCall: leavesACall,
 	holdsBackground: sleepsAfterTheReturn(Background), holdsHandler: sleepsAfterTheReturn(Handler),
-	hidesFailure: forgetsAFailure, hidesRefusal: apologizesLate,
+	keepsKey: approvesASummary, redoesLater: approvesASummary, deliversDropped: approvesASummary, asksForNoMessage: approvesASummary,
+	rekeysRunning: interruptsAPayment,
+	hidesFailure:  forgetsAFailure, hidesRefusal: apologizesLate,
 }
 
 // TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.

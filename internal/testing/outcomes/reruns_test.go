@@ -55,7 +55,7 @@ func TestReruns(t *testing.T) {
 
 func TestRestartsAndForksWithoutTheFlag(t *testing.T) {
 	programs := []Program{
-		repaired(Restart, pay(Down), pay()), repaired(Fork, pay(), pay()), // they repeat nothing
+		repaired(Restart, pay(Down), pay()), repaired(Fork, pay(), step(Sleep)), // they repeat nothing
 		repaired(Restart, pay(), pay(Down)), rerunOf(Repair{Fork, 9}, pay(), pay()),
 	}
 	for i := range programs {
