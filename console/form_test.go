@@ -132,6 +132,7 @@ func TestEachFormActsOnce(t *testing.T) {
 			{"id=failed&action=rewind", ""},
 			{"id=failed&action=restart&undone=%2Brepeats", ""},
 			{"id=failed&action=restart&new-id=yes&undone=%2Brepeats", ""},
+			{"id=failed&action=fork&undone=%2Brepeats&from-last=" + url.QueryEscape(step.Name()), ""},
 			{"id=b&action=purge", ""},
 			{"status=failed&action=rewind", ""},
 			{"status=failed&action=restart&new-id=yes&undone=%2Brepeats", ""},

@@ -98,7 +98,7 @@ func TestForkOfAnOpenRunMustAllowRepeats(t *testing.T) {
 
 func TestARestartIsPossibleWithoutAPlan(t *testing.T) {
 	forOldRulesAndPlainSDK(t, func(t *testing.T, u unmarkedRun) {
-		u.s.Delete(historyKey(anAddress, u.r.StoredAs(), 0))
+		u.r.Episodes++ // its history lacks one
 		if f, err := ForecastAnew(u.s, anAddress, u.r, history.Restart, RewindOptions{}); err != nil || f.Plan != nil || f.Unread == "" {
 			t.Errorf("%+v, %v", f, err)
 		}

@@ -263,6 +263,9 @@ func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
 						continue
 					}
 					c := history.Change{Action: action}
+					if action == history.Restart { // the status alone decides then
+						c.Undone = allowRepeats
+					}
 					if action == history.Raise {
 						c.Event, c.Data = "item", history.JSONPayload("1")
 					}

@@ -71,7 +71,7 @@ func TestJobWaitsADayForASchedule(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for failed, status := range []history.Status{history.Running, history.Completed} {
+		for failed, status := range []history.Status{history.Running, history.Failed} {
 			time.Sleep(70 * time.Second) // simulated: it tries once
 			if v, err := n.Job(t.Context(), job.Hub, "j"); err != nil || v.Status != status || v.Failed != int64(failed) {
 				t.Errorf("%+v, %v; want it to be %v", v, err, status)

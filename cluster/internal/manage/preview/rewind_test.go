@@ -31,6 +31,7 @@ func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
 }
 
 func failed(id history.InstanceID, p history.Plan, children ...history.InstanceID) api.Forecast {
+	p.Stage = history.PlanProposed
 	f := api.Forecast{Instance: api.Instance{Ref: api.InstanceRef{ID: id}, Status: history.Failed}, Rewind: history.RewindForecast{Plan: &p}}
 	for _, child := range children {
 		f.Rewind.Children = append(f.Rewind.Children, history.WantedChild{Parent: id, ID: child, MustExist: true})
