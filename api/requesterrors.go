@@ -46,7 +46,7 @@ var (
 	ErrSuspendedAbove = Errorf(CodeRefused, "the instance is suspended with an ancestor")
 	// ErrStepsToCheck: a purge would forget steps whose effects a person must check. Nothing was done.
 	ErrStepsToCheck = Errorf(CodeRefused, "the instance has steps to check")
-	// ErrNotRewindable: the instance has not failed, or cannot repeat what it did. Nothing was done.
+	// ErrNotRewindable: the instance has no step to go back to, or cannot repeat what it did. Nothing was done.
 	ErrNotRewindable = history.ErrNotRewindable
 	// ErrNotRestarted: a restart would repeat steps, and that is not allowed. Nothing was done.
 	ErrNotRestarted = Errorf(CodeRefused, "the restart is refused")
