@@ -16,7 +16,7 @@ func compress(set []byte) []byte {
 	repeats := func(at, n int) bool {
 		return at >= period && at+n <= len(set) && bytes.Equal(set[at:at+n], set[at-period:][:n])
 	}
-	for period < 64 && !repeats(len(set)/4+8, 128) {
+	for period < 64 && !repeats(72, 128) { // the steps there are claimed last
 		period++
 	}
 	out := []byte{0, byte(period)}
