@@ -88,6 +88,9 @@ type PurgeRequest struct {
 	Run      Run
 	// Parent is set for a sub-orchestration. An instance that is none of this parent stays.
 	Parent history.InstanceID `msgpack:",omitempty"`
+	// SparesChecks is set if a filter has selected the instance or its ancestor. Nobody has looked at it then, so it stays
+	// if it has steps to check.
+	SparesChecks bool `msgpack:",omitempty"`
 	// Below is how many instances the caller has purged because they belong to this one. The answer
 	// counts them.
 	Below    int64

@@ -11,8 +11,8 @@ import (
 type PurgeOption func(*api.PurgeParams)
 
 // WithChildren also purges the sub-orchestrations that the instance has started, at any depth. Those that
-// have not ended or have steps to check stay, with all below them. So do detached ones. It includes those of the
-// runs that the instance has replaced, and those whose parent is gone.
+// have not ended stay, with all below them. So do detached ones. It includes those of the runs that the
+// instance has replaced, and those whose parent is gone.
 func WithChildren() PurgeOption {
 	return func(r *api.PurgeParams) { r.Recursive = true }
 }
@@ -23,8 +23,8 @@ func WithChildren() PurgeOption {
 //
 // An entity can be purged, too, while it is not locked and no operation waits for it. If it is parked
 // because no node can decode its state, or because all code would drop a field of it, only the state is deleted,
-// and the operations that wait run afterwards. The error is [ErrNotFound] if there is no such instance,
-// [ErrNotEnded] if it has not ended, and [ErrRefused] until you [Client.Dismiss] its steps to check.
+// and the operations that wait run afterwards. The error is [ErrNotFound] if there is no such instance, and
+// [ErrNotEnded] if it has not ended.
 //
 // Messages that the instance has sent stay in the histories of their receivers. The receipt of a request from an
 // outbox stays for its seven days to stop duplicates, but it contains no instance ID and no payload. The files of the

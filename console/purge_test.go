@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
-func TestNoPurgeForgetsAChargeThatWasNotRefunded(t *testing.T) {
+func TestBulkPurgeKeepsAChargeThatWasNotRefunded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		charge, refund := reprise.NewActivity[string, string]("charge"), reprise.NewActivity[string, string]("refund")
 		r := reprise.NewRegistry()
@@ -54,12 +54,11 @@ func TestNoPurgeForgetsAChargeThatWasNotRefunded(t *testing.T) {
 		s.must(s.client.RaiseEvent(t.Context(), "unread", "other", nil))
 		s.must(s.client.Terminate(t.Context(), "unread", nil))
 
-		s.dialog("id=charged&action=purge", `It has steps to check: activity "charge" may not have been undone`)
-		if _, err := s.client.Purge(t.Context(), "charged", client.WithChildren()); !errors.Is(err, client.ErrRefused) {
-			t.Errorf("the purge by its ID: %v", err)
-		}
-		left(6)
-		s.dialog("id=parent&action=purge&recursive=yes", "1 sub-orchestration has steps to check, and stays")
+		s.start("erased", `"parent"`)
+
+		s.dialog("id=charged&action=purge", `Its steps to check are forgotten: activity "charge" may not have been undone`)
+		s.confirm(s.dialog("id=erased&action=purge&recursive=yes", "The steps to check of 1 sub-orchestration are forgotten"), "")
+		left(6) // a purge by ID leaves nothing of the tree
 
 		const all = "action=purge&top-level=only&recursive=yes"
 		s.dialog(all, "1 of the 3 that fit the filters would stay until you dismiss their steps to check")

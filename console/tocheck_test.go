@@ -44,8 +44,8 @@ func TestOperatorSeesAStepThatOutlastsItsGrace(t *testing.T) {
 		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "person must check a step")
 		s.expect(s.ask("instances?hub=shop", nil), http.StatusOK, "to check: the outcome of activity")
 		purge, err := s.client.Preview(t.Context(), "o1", history.Change{Action: history.Purge})
-		if s.must(err); !strings.Contains(purge.Refusal, "It has steps to check: the outcome of activity") {
-			t.Error(purge)
+		if s.must(err); !strings.Contains(fmt.Sprint(purge.Consequences), "are forgotten: the outcome of activity") {
+			t.Error(purge.Consequences)
 		}
 
 		_, err = s.client.Restart(t.Context(), "o1", client.AllowRepeats())

@@ -22,7 +22,7 @@ import (
 // The list survives a continue-as-new, a restore, and a restart under the same ID. After a rewind or a fork, the next
 // turn lists the steps of the new history. A listed step that a rewind takes back stays listed until the code
 // gets its outcome again. One that a rewind redoes stays until it is dismissed, because the effect of its old call may
-// still exist. A purge is refused until the list is empty.
+// still exist. A purge of the ID deletes the list, and one by filter skips the instance.
 type StepToCheck struct {
 	// Step names it, such as `activity "card.charge"`.
 	Step string `json:"step,omitempty"`

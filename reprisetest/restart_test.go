@@ -65,9 +65,6 @@ func TestRestartPreviewNamesAtMostOnceSteps(t *testing.T) {
 			t.Fatal("it has not failed")
 		}
 		wantRestartPreview(t, c, `their effect: "boat.return", "boat.hail".`)
-		if err := c.DismissChecks(t.Context(), "leg", time.Now()); err != nil {
-			t.Fatal(err)
-		}
 		if _, err := c.Purge(t.Context(), "leg"); err != nil {
 			t.Fatal(err)
 		}

@@ -109,9 +109,6 @@ func TestRewindStartsNoPurgedChildAnew(t *testing.T) {
 			return err
 		}, "pay?")
 		w.fails(kioskOuter, "")
-		if err := w.Client().DismissChecks(t.Context(), "child", time.Now()); err != nil {
-			t.Fatal(err)
-		}
 		if _, err := w.Client().Purge(t.Context(), "child"); err != nil {
 			t.Fatal(err)
 		}

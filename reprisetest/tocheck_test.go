@@ -121,12 +121,6 @@ func TestStepsToCheckOutliveTheirExecution(t *testing.T) {
 			time.Sleep(8 * 24 * time.Hour)
 			wantListedToCheck(t, c, 1, true)
 		}
-		if _, err := c.Purge(t.Context(), "trip"); !errors.Is(err, client.ErrRefused) {
-			t.Fatalf("the purge of a run with steps to check: %v", err)
-		}
-		if err := c.DismissChecks(t.Context(), "trip", history.LastListed(stepsAtEnd(t, c))); err != nil {
-			t.Fatal(err)
-		}
 		if _, err := c.Purge(t.Context(), "trip"); err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ import (
 // purgeWait is how long a request waits until all instances that match are purged.
 const purgeWait = 20 * time.Second
 
-var errNoneMatched = fmt.Errorf("%w: no instance that has ended matches", api.ErrNotFound)
+var errNoneMatched = fmt.Errorf("%w: no instance matches that has ended and has no steps to check", api.ErrNotFound)
 
 // purged is the result of a purge.
 type purged struct {

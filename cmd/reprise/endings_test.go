@@ -54,9 +54,7 @@ func TestRewindAndPurgeSayWhatHasHappened(t *testing.T) {
 	}
 	repaired.Store(true)
 	s.says(cli.ExitOK, "rewind a", "has ended: Canceled")
-	s.says(cli.ExitRefused, "purge b", "has steps to check", `activity "pay"`, "dismiss them first")
-	s.says(cli.ExitOK, "dismiss b --kind check")
-	s.says(cli.ExitOK, "purge b", "1 event that its code has not taken")
+	s.says(cli.ExitOK, "purge b", "steps to check are forgotten", `activity "pay"`, "1 event that its code has not taken")
 }
 
 // The error with which a run has failed does not tell whether the run itself was canceled.

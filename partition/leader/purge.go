@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -56,8 +55,8 @@ func (r *purgeCommand) do(l *loop, q *request, in *loadedInstance) error {
 		l.answers.concludePurge(q, 0, api.ErrNotEnded)
 		return nil
 	}
-	if steps := in.record.ToCheck(); len(steps) > 0 { // they may be the only trace of a payment
-		l.answerPurge(q, 0, fmt.Errorf("%w: %s; deal with them and dismiss them first", api.ErrStepsToCheck, history.DescribeSteps(steps)))
+	if r.SparesChecks && len(in.record.ToCheck()) > 0 { // they may be the only trace of a payment
+		l.answerPurge(q, 0, api.ErrStepsToCheck)
 		return nil
 	}
 	if in.entity == nil { // retention leaves its dropped events

@@ -271,7 +271,7 @@ func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance api.In
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if c.Action == history.Purge {
-		purged, err := r.repairs.runs.Purge(ctx, api.PurgeRequest{Instance: instance, Identity: identity}, c.Recursive)
+		purged, err := r.repairs.runs.Purge(ctx, api.PurgeRequest{Instance: instance, Identity: identity, SparesChecks: true}, c.Recursive)
 		if err != nil {
 			return purged, jobError(ctx, err)
 		}

@@ -43,7 +43,7 @@ func (rs *Runs) Terminate(ctx context.Context, req api.TerminateRequest) error {
 // Purge deletes an orchestration that has ended, or an entity that is not in use, and returns how many
 // instances it has deleted. With children, it first deletes the sub-orchestrations that the instance has
 // started, at any depth, also below runs that are gone, and those of the runs that it has replaced.
-// Those that have not ended or have steps to check stay, with their own.
+// Those that have not ended stay, with their own.
 //
 // The children come first, so that a repeated request finds those that are left. Each has an identity that
 // belongs to the request, so the number is right even then. Errors: [local.ErrNeedsUpgrade], and those of

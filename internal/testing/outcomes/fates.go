@@ -13,7 +13,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/history"
 )
 
 // maxBlows bounds the fates of a case that hit hosts. They take most of its processor time.
@@ -127,11 +126,6 @@ func (o *order) purge(ctx context.Context, id reprise.InstanceID) error {
 	o.mu.Lock()
 	o.purged[id] = last
 	o.mu.Unlock()
-	if len(last.ToCheck) > 0 {
-		if err := o.client.DismissChecks(ctx, id, history.LastListed(last.ToCheck)); err != nil {
-			return err
-		}
-	}
 	_, err = o.client.Purge(ctx, id)
 	return err
 }

@@ -96,7 +96,7 @@ func (c *client) useQueues(ctx context.Context) {
 		who, send := c.identity(), c.queueRequest()
 		_, _ = c.ask(&who, func(ctx context.Context, node caller) error { // each outcome is allowed
 			err := send(ctx, node, who)
-			for _, final := range []error{api.ErrQueueFull, api.ErrNoQueue, api.ErrNotRewindable, api.ErrNotForkable, api.ErrStepsToCheck} {
+			for _, final := range []error{api.ErrQueueFull, api.ErrNoQueue, api.ErrNotRewindable, api.ErrNotForkable} {
 				if errors.Is(err, final) {
 					return nil
 				}

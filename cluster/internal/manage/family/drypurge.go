@@ -20,7 +20,7 @@ func (ts *Trees) PreviewPurge(ctx context.Context, in api.Instance, children boo
 	if err != nil {
 		return history.Preview{}, err
 	}
-	f.Untaken = in.Untaken
+	f.ToCheck, f.Untaken = in.ToCheck, in.Untaken
 	return preview.Purge(f), nil
 }
 
@@ -50,7 +50,7 @@ func (ts *Trees) purgeFacts(ctx context.Context, ref api.InstanceRef, children b
 			return preview.PurgeFacts{}, err
 		}
 	}
-	return preview.PurgeFacts{Recursive: children, Ended: dry.ended, Open: dry.open, ToCheck: dry.toCheck, Incomplete: dry.pages > maxPreviewPages, HasArchive: hasArchive}, nil
+	return preview.PurgeFacts{Recursive: children, Ended: dry.ended, Open: dry.open, EndedToCheck: dry.toCheck, Incomplete: dry.pages > maxPreviewPages, HasArchive: hasArchive}, nil
 }
 
 // dryPurge lets a [treePurge] count the sub-orchestrations instead of deleting them. It is not safe for
@@ -77,12 +77,10 @@ func (d *dryPurge) count(ctx context.Context, req api.PurgeRequest) (int64, erro
 		return 0, err
 	}
 	d.seen[req.Instance.ID] = true
-	switch {
-	case purgeable(&in):
+	if in.Status.Ended() {
 		d.ended++
-	case in.Status.Ended():
-		d.toCheck++
-	default:
+		d.toCheck += min(len(in.ToCheck), 1)
+	} else {
 		d.open++
 	}
 	return 0, nil

@@ -54,12 +54,12 @@ type child struct {
 	parent  *history.ParentInstance
 	created time.Time
 
-	ancestors []history.InstanceID
-	stays     bool // in a purge
+	ancestors      []history.InstanceID
+	ended, toCheck bool
 }
 
 func childOf(in *api.Instance) child {
-	return child{in.Ref.ID, in.Parent, in.Created, in.Ancestors, !purgeable(in)}
+	return child{in.Ref.ID, in.Parent, in.Created, in.Ancestors, in.Status.Ended(), len(in.ToCheck) > 0}
 }
 
 // Each execution is a hash of the one before. These bound how many are computed for an instance that exists,

@@ -67,11 +67,11 @@ func (f *childFinder) orphans(ctx context.Context, root api.PurgeRequest) (all [
 	}
 	staying := map[history.InstanceID]bool{}
 	for _, c := range left {
-		staying[c.id] = c.stays
+		staying[c.id] = !purgeable(root, c.ended, c.toCheck)
 	}
 	stays := func(id history.InstanceID) bool { return staying[id] }
 	for _, c := range left {
-		if c.id == root.Instance.ID || c.stays || stays(c.parent.Instance) || slices.ContainsFunc(c.ancestors, stays) {
+		if c.id == root.Instance.ID || stays(c.id) || stays(c.parent.Instance) || slices.ContainsFunc(c.ancestors, stays) {
 			continue
 		}
 		parent := root

@@ -114,7 +114,9 @@ func (t *treePurge) purgeChild(ctx context.Context, req api.PurgeRequest, fail c
 }
 
 // purgeable reports whether a purge deletes a run. Any other run stays, with all below it.
-func purgeable(in *api.Instance) bool { return in.Status.Ended() && len(in.ToCheck) == 0 }
+func purgeable(req api.PurgeRequest, ended, toCheck bool) bool {
+	return ended && !(toCheck && req.SparesChecks)
+}
 
 // childFinder finds the children in one tree.
 type childFinder struct {
@@ -132,10 +134,11 @@ type childFinder struct {
 // purgesOfChildren returns requests for the children of an ended instance. It finds them in the history.
 func (f *childFinder) purgesOfChildren(ctx context.Context, of api.PurgeRequest, from int64) (some []api.PurgeRequest, next int64, err error) {
 	in, err := f.trees.Status(ctx, api.StatusRequest{Instance: of.Instance, Run: of.Run})
-	if from == 0 && (err != nil || of.Parent != "" || purgeable(&in)) {
+	goes := purgeable(of, in.Status.Ended(), len(in.ToCheck) > 0)
+	if from == 0 && (err != nil || of.Parent != "" || goes) {
 		f.gaps.note(of, in)
 	}
-	if err != nil || !purgeable(&in) || !of.IsChild(in.Parent) {
+	if err != nil || !goes || !of.IsChild(in.Parent) {
 		return nil, 0, UnlessGone(err)
 	}
 	page, err := f.trees.History(ctx, api.HistoryRequest{Instance: of.Instance, Run: of.Run, FromEpisode: from, Outline: true})
@@ -251,7 +254,7 @@ func UnlessGone(err error) error {
 // purgeOfChild returns the request for the child that a decision has started. Its identity is the same
 // each time. It does not name the execution of the child: that depends on how often the parent was rewound.
 func purgeOfChild(of api.PurgeRequest, taskID int32, id history.InstanceID) api.PurgeRequest {
-	req := api.PurgeRequest{Instance: api.InstanceRef{Hub: of.Instance.Hub, ID: id}, Parent: of.Instance.ID}
+	req := api.PurgeRequest{Instance: api.InstanceRef{Hub: of.Instance.Hub, ID: id}, Parent: of.Instance.ID, SparesChecks: of.SparesChecks}
 	if of.Identity.ID != "" {
 		req.Identity = api.RequestIdentity{ID: string(history.ChildExecution(history.ExecutionID(of.Identity.ID), taskID)), Sent: of.Identity.Sent, ByActivity: of.Identity.ByActivity}
 	}

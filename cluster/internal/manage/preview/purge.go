@@ -4,13 +4,15 @@ import "github.com/reprise-run/reprise/history"
 
 // PurgeFacts are what the preview of a purge has found below an orchestration.
 type PurgeFacts struct {
-	Recursive            bool              // the purge includes sub-orchestrations
-	Ended, Open, ToCheck int               // sub-orchestrations
-	Incomplete           bool              // there are more than were counted
-	HasArchive           bool              // the task hub has an archive
-	Untaken              []history.Untaken // of the orchestration itself
-	Gone                 bool              // the orchestration itself is deleted already
-	Marked               bool              // retention has left the mark of its ID
+	Recursive    bool                  // the purge includes sub-orchestrations
+	Ended, Open  int                   // sub-orchestrations
+	EndedToCheck int                   // those of the Ended that have steps to check
+	Incomplete   bool                  // there are more than were counted
+	HasArchive   bool                  // the task hub has an archive
+	ToCheck      []history.StepToCheck // of the orchestration itself
+	Untaken      []history.Untaken     // likewise
+	Gone         bool                  // the orchestration itself is deleted already
+	Marked       bool                  // retention has left the mark of its ID
 }
 
 const notArchived = "Nothing is written to the archive of the task hub."
@@ -24,6 +26,10 @@ func Purge(f PurgeFacts) history.Preview {
 		s = consequences{"Its run is deleted already."}
 	}
 	var losses consequences
+	if len(f.ToCheck) > 0 {
+		losses = append(losses, "Its steps to check are forgotten: "+history.DescribeSteps(f.ToCheck)+".")
+	}
+	losses.count(f.EndedToCheck, "The steps to check of 1 sub-orchestration are forgotten.", "The steps to check of %d sub-orchestrations are forgotten.")
 	losses.ofUntaken(f.Untaken)
 	losses.addIf(f.HasArchive, notArchived)
 	s = append(s, losses...)
@@ -32,7 +38,6 @@ func Purge(f PurgeFacts) history.Preview {
 	}
 	s.count(f.Ended, "1 sub-orchestration is deleted, too.", "%d sub-orchestrations are deleted, too.")
 	s.count(f.Open, "1 sub-orchestration has not ended, and stays.", "%d sub-orchestrations have not ended, and stay.")
-	s.count(f.ToCheck, "1 sub-orchestration has steps to check, and stays.", "%d sub-orchestrations have steps to check, and stay.")
 	if f.Incomplete {
 		s.add("The preview has not counted all sub-orchestrations. The others that have ended are deleted, too.")
 	}

@@ -50,8 +50,6 @@ func Refusal(c history.Change, f api.Forecast) string {
 		return "It is not parked for a panic, or for the nondeterminism error of an SDK."
 	case c.Action == history.Resume && holderAbove(f.Instance) != "" && !suspendedItself(f.Instance):
 		return fmt.Sprintf("It is suspended with its ancestor %q. Resume that.", holderAbove(f.Instance))
-	case c.Action == history.Purge && len(f.Instance.ToCheck) > 0:
-		return "It has steps to check: " + history.DescribeSteps(f.Instance.ToCheck) + ". Deal with them and dismiss them first."
 	case c.Action == history.Fork && f.Instance.OnWorker:
 		return Sentences(OnWorker)
 	case f.Obstacle != "":

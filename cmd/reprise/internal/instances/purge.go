@@ -26,8 +26,7 @@ repeated start with its ID starts a new instance.
 Nothing brings it back, and nothing is written to the archive of the task hub: only retention does
 that; see "reprise hub set".
 
-A run with steps to check stays until "reprise dismiss" has deleted them. Its purge is refused,
-and filters and --recursive leave it out.
+Filters leave out runs with steps to check, until "reprise dismiss" has deleted those.
 
 Sub-orchestrations stay, unless --recursive is given. An entity can be purged while it is not
 locked and no operation waits for it. If it is parked because no node can decode its state, only
@@ -49,7 +48,7 @@ removes it at once.`,
 			return previewOne(ctx, p, c, &t, args[0], change)
 		}
 		id := history.InstanceID(args[0])
-		losses := lossesOf(ctx, c, id)
+		losses := lossesOf(ctx, c, id, change)
 		purged, err := purgeOne(ctx, c, id, recursive)
 		switch inUse := errors.Is(err, client.ErrNotEnded); {
 		case inUse && id.IsEntity():
@@ -72,13 +71,13 @@ removes it at once.`,
 }
 
 // lossesOf asks the node what a purge of an orchestration deletes that a person should have seen.
-func lossesOf(ctx context.Context, c *client.Client, id history.InstanceID) []string {
+func lossesOf(ctx context.Context, c *client.Client, id history.InstanceID, purge client.Change) []string {
 	if id.IsEntity() {
 		return nil
 	}
-	preview, err := c.Preview(ctx, id, client.Change{Action: history.Purge})
+	preview, err := c.Preview(ctx, id, purge)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		return []string{fmt.Sprintf("it is not known whether it had unread events: %v", err)}
+		return []string{fmt.Sprintf("it is not known whether it had steps to check: %v", err)}
 	}
 	return preview.Losses
 }

@@ -24,7 +24,7 @@ func UnhandledCommand(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unhandled [ID]",
 		Short: "List steps to check, unread and dropped events, and failed signals",
-		Long: `List what no code has dealt with. It stays until "reprise dismiss" deletes it.
+		Long: `List what no code has dealt with. It stays until "reprise dismiss" or a purge deletes it.
 With -o json, each line is an item, with its whole input.
 
   check   a step whose effect a person must check
