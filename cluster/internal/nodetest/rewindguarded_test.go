@@ -127,16 +127,14 @@ func TestGuardedRewindAfterAnotherCardHasPaid(t *testing.T) {
 	})
 }
 
-// pays returns code that pays while a parcel is shipped.
+// pays returns code that pays, even if the parcel has not been shipped.
 func (s *outlet) pays(amount string) outletCode {
 	return func(o *reprise.Orchestration) error {
-		shipped := outletStep("ship").Start(o, "1")
+		_, shipped := outletStep("ship").Call(o, "1")
 		if _, err := outletStep("mail").Call(o, "invoice"); err != nil {
 			return err
 		}
-		payErr := s.call(o, "pay", amount)
-		_, err := shipped.Await(o)
-		return errors.Join(err, payErr)
+		return errors.Join(shipped, s.call(o, "pay", amount))
 	}
 }
 

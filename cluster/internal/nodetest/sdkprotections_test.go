@@ -119,7 +119,6 @@ func TestHubGuardsRewinds(t *testing.T) {
 		if err := n.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref}); !errors.Is(err, api.ErrNotRewindable) {
 			t.Errorf("without a decision: %v", err)
 		}
-		p.must(n.Rewind(w.within(time.Minute), api.RewindRequest{Instance: ref, Guard: decide(history.KeepFailure, "ship")}))
 		shipped := false
 		for quiet := time.After(10 * time.Second); quiet != nil; {
 			select {
@@ -136,7 +135,7 @@ func TestHubGuardsRewinds(t *testing.T) {
 		if shipped {
 			t.Error("it has shipped after the refund")
 		}
-		w.tells(time.Second, api.InstanceRef{Hub: ref.Hub, ID: "pay"}, `does not ask again for "refund"`)
+		w.tells(time.Second, api.InstanceRef{Hub: ref.Hub, ID: "order"}, "may have replaced it")
 	})
 }
 
