@@ -68,6 +68,9 @@ type RewindFindings struct {
 	Scheduled bool `msgpack:",omitempty"`
 	// Open is set if the run had not ended, so that its parent or its schedule had not heard of it.
 	Open bool `msgpack:",omitempty"`
+	// Below are the points in its children. Job is the job that asks, if that must not come back to the tree.
+	Below []history.ChildPoint `msgpack:",omitempty"`
+	Job   history.InstanceID   `msgpack:",omitempty"`
 }
 
 // RewoundWithParent reports whether a child with this status is rewound when its parent wants it again.
@@ -111,6 +114,8 @@ type ForecastRequest struct {
 	NewID    bool   // for [history.Restart]
 	// Child is set if a rewind reaches the instance through its parent.
 	Child *history.WantedChild
+	// Search asks for a rewind whatever the instance does now, and for [history.RewindForecast].AllChildren.
+	Search bool `msgpack:",omitempty"`
 	// Undone, Found and Guard are as in [RewindRequest].
 	Undone history.Undone  `msgpack:",omitempty"`
 	Found  *RewindFindings `msgpack:",omitempty"`

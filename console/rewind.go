@@ -48,9 +48,6 @@ func (p *plan) offerPoints(v *visit, change history.Change, objections []history
 			p.offer(fmt.Sprintf("From the %s call", pick), v.withPoint(g.From, pick), fmt.Sprintf("Go back to the %s step that is called “%s”.", pick, g.From))
 		}
 	}
-	if slices.Contains(objections, history.ObjectionParent) && change.HasPoint() && !g.WithParents {
-		p.offer("Rewind with the runs above", v.With(rewindways.WithParents, "true"), "They go back to this sub-orchestration, and wait for its new result.")
-	}
 }
 
 // showRewind completes the dialog for one instance from its preview.
@@ -84,7 +81,7 @@ func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) 
 		p.offer("Open the run with the saga", v.Of(other), fmt.Sprintf("The saga belongs to “%s”. Wait for its end, and consider rewinding that run instead.", other))
 	}
 	for _, w := range ways {
-		if w.Plan == nil && w.Change.Undone == change.Undone { // it only adds a decision, which the table offers
+		if w.Plan == nil && w.Change.Undone == change.Undone && w.Change.Guard.WithParents == change.Guard.WithParents { // it only adds a decision, which the table offers
 			continue
 		}
 		p.offer(wayButton(change, w.Change), v.withRewind(w.Change), w.Text()+".")
@@ -99,6 +96,9 @@ func wayButton(given, c history.Change) string {
 	}
 	if adds(history.RunAgain) {
 		text += " it alone"
+	}
+	if c.Guard.WithParents && !given.Guard.WithParents {
+		text += " with the runs above"
 	}
 	if c.Guard.From != given.Guard.From {
 		text += " from step " + c.Guard.From

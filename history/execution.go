@@ -22,6 +22,8 @@ type EarlierExecution struct {
 	Status Status `json:"status,omitzero" msgpack:",omitempty"`
 	// Release has run its orchestrator last.
 	Release string `json:"release,omitempty" msgpack:",omitempty"`
+	// Job is the job that has rewound it together with the runs below it, if one has. Only nodes see it.
+	Job InstanceID `json:"-" msgpack:",omitempty"`
 }
 
 type (

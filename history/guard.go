@@ -15,7 +15,7 @@ import (
 // A run that still claims its steps takes further decisions by another rewind.
 type Guard struct {
 	// From is the step or expired wait to which the run goes back: its number in the [Plan], or its name. A step that has
-	// succeeded runs again with a new key. Empty: the failure with which the run has ended.
+	// succeeded runs again with a new key. A name that the run lacks is looked for in its sub-orchestrations. Empty: the failure with which the run has ended.
 	From string `json:"from,omitempty" msgpack:",omitempty"`
 	// Decisions with names also apply to the sub-orchestrations that are rewound with the run.
 	Decisions []Decision `json:"decisions,omitempty" msgpack:",omitempty"`
@@ -34,6 +34,7 @@ const (
 	PickFirst   Pick = "first"   // the first step with that name
 	PickLast    Pick = "last"    // the last one
 	PickRelease Pick = "release" // From names a release: the first step that it has run
+	PickChild   Pick = "child"   // From is the ID of a sub-orchestration: its start
 )
 
 // RerunLevel is the format level from which a run of any status can go back to any step; see [Guard.NeedsRerunLevel].
@@ -137,7 +138,7 @@ func (g *Guard) Validate() error {
 		return nil
 	}
 	switch {
-	case !slices.Contains([]Pick{"", PickFirst, PickLast, PickRelease}, g.Pick):
+	case !slices.Contains([]Pick{"", PickFirst, PickLast, PickRelease, PickChild}, g.Pick):
 		return fmt.Errorf("there is no pick %q; use %s, %s or %s", Shorten(string(g.Pick), 100), PickFirst, PickLast, PickRelease)
 	case g.Pick != "" && g.From == "":
 		return fmt.Errorf("the pick %s needs a name to go back to", g.Pick)

@@ -116,6 +116,8 @@ type Note struct {
 	// Guard is set for a rewind, unless an older release has made it without one. It is also set on
 	// the first [OrchestratorStarted] after further decisions.
 	Guard *Guard
+	// Point is set on the message with which a rewound parent wants a child again, if that goes back to a point.
+	Point *ChildPoint
 	// Removed are the steps that the rewind has taken out of the history, oldest first, and the earlier rewinds
 	// between them. MoreRemoved counts those for which there was no room.
 	Removed     []RemovedStep
@@ -285,7 +287,7 @@ func (n Note) Extra() []byte {
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
 		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly, len(n.Ancestors) > 0,
-		len(n.Overtaken) > 0, n.KeyRead))
+		len(n.Overtaken) > 0, n.KeyRead, n.Point != nil))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -340,6 +342,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Texts(c, &n.Ancestors)
 	list(c, &n.Overtaken)
 	c.Bool(&n.KeyRead)
+	pointer(c, &n.Point)
 }
 
 // bodyField stores a body that may be nil.

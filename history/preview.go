@@ -18,6 +18,8 @@ type Preview struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Undone are steps for which a rewind needs a [Change].Undone; at most [MaxReruns]. A refusal has them, too.
 	Undone []UndoneStep `json:"undone,omitempty"`
+	// Top is the run above that takes the rewind, because of [Guard].WithParents. The plan begins with its steps.
+	Top InstanceID `json:"top,omitempty" msgpack:"-"`
 	// Plan is set for a rewind, a restart or a fork, also with a refusal, if the history could be read.
 	Plan *Plan `json:"plan,omitempty"`
 }

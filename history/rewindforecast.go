@@ -14,9 +14,11 @@ type RewindForecast struct {
 	// Reruns are the first [MaxReruns].
 	Activities, Unclear int
 	Reruns              []Rerun
-	// Children are the first [MaxWantedChildren] that the instance wants again, even if the rewind is refused.
+	// Children are the first [MaxWantedChildren] that the instance wants again, even if the rewind is refused, and all with a point.
 	Children     []WantedChild
 	MoreChildren int
+	// AllChildren are those in which a point may lie, if they were asked for. MustExist says that one has completed.
+	AllChildren []WantedChild `msgpack:",omitempty"`
 	// Calls counts the calls of entities that are sent again, and Results the results that stay.
 	Calls, Results int
 	// Undone are the first steps that need a [Undone]. They are set even if the rewind is refused.
@@ -61,6 +63,9 @@ type WantedChild struct {
 	// the failure, for the decision TakenTask.
 	TakenIn   ExecutionID `msgpack:",omitempty"`
 	TakenTask int32       `msgpack:",omitempty"`
+	// Point is where it goes back to; nil: to its failure, if it has one. Task is the number of its step, in AllChildren.
+	Point *ChildPoint `msgpack:",omitempty"`
+	Task  int32       `msgpack:",omitempty"`
 }
 
 // WasKeptOutBy reports whether the child never began because of the run that has its ID. parent is that of this run.

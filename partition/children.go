@@ -104,13 +104,16 @@ func startChild(s Store, a Address, r *Record, e history.Event, episode int64, f
 	s.Set(childKey(a, taskID), child.Encode())
 	r.Children++
 	note, err := e.Note()
-	if child.HeldIn == 0 && err == nil {
+	if child.HeldIn != 0 || err != nil {
+		return err
+	}
+	if note.Point, err = takeChildPoint(s, a, r, child.Instance, fx); err == nil {
 		sendStart(a, r, taskID, child, b, note, fx)
 	}
 	return err
 }
 
-// sendStart sends the start of a child. decided is the note of its decision.
+// sendStart sends the start of a child. decided is the note of its decision, with its point if it has one.
 func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOrchestrationInstanceCreated, decided history.Note, fx *Effects) {
 	started := &history.ExecutionStarted{
 		Name: b.Name, Version: b.Version, Input: b.Input, ExecutionID: child.Execution,
@@ -157,6 +160,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	}
 	if fx.again != nil { // the child may exist
 		start, note.Undone, note.Guard = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone, r.Guard().ForChildren()
+		note.Point = decided.Point
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))

@@ -236,9 +236,9 @@ func earlierBytes(all []Earlier) (n int64) {
 func (e *Earlier) fields(c *pack.Codec) {
 	n := 10
 	if e.ReplacedBy != "" {
-		n = 14
+		n = pack.Count(14, e.Job != "")
 	}
-	c.Array(n, 10, 14)
+	c.Array(n, 10, 14, 15)
 	pack.Text(c, &e.ID)
 	pack.Text(c, &e.Version)
 	c.Time(&e.Ended)
@@ -256,4 +256,5 @@ func (e *Earlier) fields(c *pack.Codec) {
 	pack.Text(c, &e.Next)
 	pack.Number(c, &e.Status)
 	pack.Text(c, &e.Release)
+	pack.Text(c, &e.Job)
 }

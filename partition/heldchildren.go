@@ -67,6 +67,9 @@ func startHeldChildren(s Store, a Address, r *Record, again *kept, fx *Effects) 
 			return err
 		}
 		note, err := decided[h.taskID].Note()
+		if err == nil {
+			note.Point, err = takeChildPoint(s, a, r, h.child.Instance, fx)
+		}
 		if err != nil {
 			return err
 		}

@@ -32,6 +32,9 @@ func (w *rewinding) keepDecisions() error {
 	if err := w.keepUnfiredTimers(inline); err != nil {
 		return err
 	}
+	if err := w.keepChildPoints(inline); err != nil {
+		return err
+	}
 	return w.keepReplies(inline)
 }
 
@@ -88,7 +91,7 @@ func (w *rewinding) keptRow(d *rewind.Decision) (prefix []byte, k kept) {
 		return w.keptLocal(c)
 	}
 	same, ok := sameness(d.Event, w.Past.Rows[d.Row][0].Time)
-	kind, done := d.Body.Kind(), d.Outcome != nil && rewind.Succeeded(d.Outcome.Body)
+	kind, done := d.Body.Kind(), d.Outcome != nil && rewind.Succeeded(d.Outcome.Body) && !d.Reopened
 	switch {
 	case !ok, d.Tries != nil && d.Tries.First != d: // the row of the first try stands for all
 		return nil, k
@@ -110,7 +113,7 @@ func (w *rewinding) keptRow(d *rewind.Decision) (prefix []byte, k kept) {
 
 // mayHaveActed returns [kept].Unclear for a decision that runs again.
 func (w *rewinding) mayHaveActed(d *rewind.Decision) bool {
-	return d.Tries != nil && d.Tries.Unclear
+	return d.Tries != nil && d.Tries.Unclear || d.Reopened
 }
 
 // unclearChild returns [kept].UnclearChild for a decision that runs again. Each rewind gives an open child another ID.

@@ -21,6 +21,7 @@ import (
 //	stoppedGroup           its timers meanwhile; see guardclock.go
 //	impasseGroup           one row that says why it is parked; see guardpark.go
 //	itemsGroup             items of streams; a hash of their stream and row follows the group; see keptitems.go
+//	pointsGroup            points for children; a hash of their ID follows the group; see childpoints.go
 //	even, below triesEnd   what the tries of an activity share; see kepttries.go and guardreruns.go
 //	odd                    timers, and decisions that a release before 0.4 has kept; the group is their sameness
 const (
@@ -32,6 +33,7 @@ const (
 	stoppedGroup  = 18
 	impasseGroup  = 20
 	itemsGroup    = 22
+	pointsGroup   = 32
 	triesEnd      = 1 << 48
 )
 

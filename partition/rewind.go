@@ -37,6 +37,11 @@ type RewindOptions struct {
 	Asked *history.ExecutionStarted
 	// Guard has the operator's choices; nil: there are none.
 	Guard *history.Guard
+	// Below are the points in its children, and Job is [history.EarlierExecution].Job.
+	Below []history.ChildPoint
+	Job   history.InstanceID
+	// Search asks a forecast for all children.
+	Search bool
 	// WithParent is set if its parent wants the instance again. It then forgets a cancellation.
 	WithParent bool
 	// BelowRerunLevel is set until the cluster has [history.RerunLevel]. Then only a failure can be the point, and
@@ -64,6 +69,7 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 		if err := w.keepExecution(); err != nil {
 			return fx, err
 		}
+		r.Earlier[len(r.Earlier)-1].Job = o.Job
 	}
 	if !r.Status.Ended() {
 		if err := w.stop(&fx); err != nil {

@@ -37,6 +37,13 @@ func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f history.
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}
 	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
+	if o.Search {
+		for _, d := range w.Past.Children() {
+			b := d.Body.(*history.SubOrchestrationInstanceCreated)
+			f.AllChildren = append(f.AllChildren, history.WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Task: d.ID, MustExist: d.HasResult()})
+		}
+	}
+	points := w.childPoints()
 	ran, canceled, taken := w.Past.ChildrenThatRan(), w.Past.CanceledChildren(), w.TakenIDs()
 	for _, d := range w.Past.InDecidedOrder() {
 		if d.Skipped || d.Void && d.Undo != nil || refusedCall(r, d.Event) != nil {
@@ -63,11 +70,18 @@ func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f history.
 				if last := taken[b.Instance]; last != nil {
 					c.TakenIn, c.TakenTask = last.EndedUnder, last.ID
 				}
-				f.Children = append(f.Children, c)
+				if c.Point = points[c.ID]; c.Point == nil { // an earlier rewind may have left one
+					var unread error
+					if c.Point, unread = readChildPoint(s, a, r, c.ID); unread != nil {
+						return f, unread
+					}
+				}
+				if c.Point != nil || len(f.Children) < history.MaxWantedChildren {
+					f.Children = append(f.Children, c)
+				}
 			}
 		}
 	}
-	f.Children = f.Children[:min(len(wanted), history.MaxWantedChildren)]
 	f.MoreChildren = len(wanted) - len(f.Children)
 	reruns.addTo(&f)
 	return f, err

@@ -145,8 +145,13 @@ func (w Way) answers(p *history.Plan) (all []Way) {
 	case has(history.ObjectionDecision):
 		return nil
 	case above != nil && !w.Change.Guard.Has(history.RunAgain, above.Name):
+		if together := w.with("Rewind the runs above with it. They then wait for its new result"); w.Change.HasPoint() && !w.Change.Guard.WithParents {
+			together.Change.Guard = w.Change.Guard.With()
+			together.Change.Guard.WithParents = true
+			all = append(all, together)
+		}
 		w.Change.Guard = w.Change.Guard.With(history.Decision{Choice: history.RunAgain, Step: above.Name})
-		return []Way{w.with(AloneText)}
+		return append(all, w.with(AloneText))
 	case choice.AllowsRepeats() || !OnlyRepeats(p):
 		return nil
 	}

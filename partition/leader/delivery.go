@@ -66,6 +66,8 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 		return dl.deliverSagaAbove(in, sent, *body, m)
 	case *history.SuspendedAbove:
 		return dl.deliverSuspension(in, sent, *body, m)
+	case *history.ExecutionSuspended:
+		return dl.deliverRefusedPoint(in, sent, body.Reason, m)
 	case *history.EventRaised:
 		return dl.deliverOrDrop(in, sent, m)
 	case *history.SubOrchestrationInstanceCompleted:
@@ -265,7 +267,7 @@ func (dl *delivery) deliverGrant(in *loadedInstance, sent *partition.OutboxMessa
 	}
 	switch {
 	case section == nil:
-		return dl.replyWith(partition.ReleaseUnwanted(sent, taskID), m)
+		return dl.replyWith(m, partition.ReleaseUnwanted(sent, taskID))
 	case section.Acquired >= len(section.LockSet) || section.LockSet[section.Acquired] != sent.From:
 		dl.discard(m) // the section knows it already
 		return nil
@@ -274,14 +276,14 @@ func (dl *delivery) deliverGrant(in *loadedInstance, sent *partition.OutboxMessa
 		if err != nil {
 			return err
 		}
-		return dl.replyWith(request, m)
+		return dl.replyWith(m, request)
 	}
 	return dl.instances.post(in, m)
 }
 
 // replyWith sends the answer to a message. The entry that has the answer records the message.
-func (dl *delivery) replyWith(answer partition.OutboxMessage, m *message) error {
-	if err := dl.lanes.send([]partition.OutboxMessage{answer}); err != nil {
+func (dl *delivery) replyWith(m *message, answers ...partition.OutboxMessage) error {
+	if err := dl.lanes.send(answers); err != nil {
 		return err
 	}
 	dl.discardRecorded(m)

@@ -42,7 +42,7 @@ func (es *entities) post(in *loadedInstance, m *message) error {
 		}
 	case *history.EntityOperationCalled:
 		if b := backlogOf(in); in.record != nil && body.Caller != nil && !ofSection(in.record, body) && es.backpressure.isFull(b) {
-			return es.delivery.replyWith(partition.RefuseCall(in.addr, body.Caller, b.operations, b.bytes), m)
+			return es.delivery.replyWith(m, partition.RefuseCall(in.addr, body.Caller, b.operations, b.bytes))
 		}
 	}
 	es.createIfMissing(in)

@@ -114,11 +114,11 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 	if child != nil && !partition.IsWantedChild(rec, *child) {
 		return api.ErrExists
 	}
-	if anew := req.Action != history.Rewind; !anew && takesDecisions(rec, req.Guard) && child == nil {
+	if anew := req.Action != history.Rewind; !anew && takesDecisions(rec, req.Guard) && child == nil && !req.Search {
 		if f.Rewind.Plan, err = partition.ReadClaims(s, addr, rec, req.Guard); err == nil {
 			_, err = moreDecisions(rec, req.Guard)
 		}
-	} else if anew || child == nil || api.RewoundWithParent(rec.Status) {
+	} else if anew || child == nil || child.Point != nil || req.Search || api.RewoundWithParent(rec.Status) {
 		if refusal := refuseLargeRewind(&rd.cfg.Memory, rec); refusal != nil {
 			setObstacle(f, refusal)
 			return nil
@@ -130,8 +130,10 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 		defer taken.give()
 		counted := takeForRewind(&rd.cfg.Memory, untilDone{s, rd.ctx}, 0)
 		defer counted.give()
-		o := partition.RewindOptions{Undone: req.Undone, Notes: findingsAbout(req.Found, rec).Notes, Guard: req.Guard, WithParent: child != nil}
+		found := findingsAbout(req.Found, rec)
+		o := partition.RewindOptions{Undone: req.Undone, Notes: found.Notes, Guard: req.Guard, Below: found.Below, WithParent: child != nil}
 		o.BelowRerunLevel = rd.cfg.formatLevel() < history.RerunLevel
+		o.Search = req.Search && !o.BelowRerunLevel
 		if anew {
 			f.Rewind, err = partition.ForecastAnew(counted, addr, rec, req.Action, o)
 		} else {

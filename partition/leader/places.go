@@ -48,7 +48,7 @@ func (dl *delivery) passOn(sent *partition.OutboxMessage, body history.QueueMess
 	} else {
 		body.Op = history.QueueEcho
 	}
-	return dl.replyWith(next, m)
+	return dl.replyWith(m, next)
 }
 
 // enqueue stores the start of a new instance, and asks for its place. answer is that of the owner, if the start has
@@ -138,7 +138,7 @@ func (dl *delivery) deliverQueueMessage(in *loadedInstance, body *history.QueueM
 			if body.Tentative { // a booking
 				release.Ordered, release.Age = true, body.Age
 			}
-			return dl.replyWith(partition.MessageToQueue(in.addr, release, dl.now), m)
+			return dl.replyWith(m, partition.MessageToQueue(in.addr, release, dl.now))
 		}
 		dl.discardRecorded(m)
 		return nil

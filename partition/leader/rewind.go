@@ -50,7 +50,7 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 	}
 	found := findingsAbout(r.Found, in.record)
 	// A step runs again each time that it is named. And a parent may have used the result by now.
-	if f := r.Found; f != nil && (f.Execution != in.record.Execution && r.Guard.With().From != "" || f.Open && in.record.Status.Ended() && in.record.Parent != nil) {
+	if f := r.Found; f != nil && (f.Execution != in.record.Execution && (r.Guard.With().From != "" || len(f.Below) > 0) || f.Open && in.record.Status.Ended() && in.record.Parent != nil) {
 		found.Refusal = "it has ended, continued as new or gone back since its plan was made; look at it again"
 	}
 	if found.Refusal != "" {
@@ -64,7 +64,7 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	}
 	before := *in.record
-	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes, Guard: r.Guard})
+	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes, Guard: r.Guard, Below: found.Below, Job: found.Job})
 	if errors.Is(err, errPreparing) {
 		l.largeRewinds.wait(q, in.addr)
 		return nil
@@ -222,19 +222,21 @@ func (ep *episodes) runOn(in *loadedInstance, fx partition.Effects) error {
 
 // deliverRewind gives an instance the message that its parent was rewound and wants it again. If the
 // instance has completed, the parent gets the result once more. If it has failed, it is rewound too. If
-// it does not exist any more, it is started.
+// it does not exist any more, it is started. With a point, it goes back to that whatever its status.
 func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.ExecutionRewound, m *message) error {
-	if !partition.IsWantedAgain(in.record, rewound.Start) {
+	note, err := m.Event.Note()
+	switch wanted := partition.IsWantedAgain(in.record, rewound.Start); {
+	case err != nil:
+		return err
+	case !wanted && note.Point != nil:
+		return dl.replyWith(m, partition.RefusePoint(in.addr, rewound.Start, nil)...)
+	case !wanted:
 		return dl.deliverPlainStart(in, "", rewound.Start, m)
 	}
 	if in.fresh {
 		if err := dl.instances.store(in); err != nil {
 			return err
 		}
-	}
-	note, err := m.Event.Note()
-	if err != nil {
-		return err
 	}
 	in.record.WasUnclear = note.Unclear != ""
 	// A retry has replaced that run, unless this message has been here before, and has waited for the rewind.
@@ -250,13 +252,14 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 			return err
 		}
 	}
-	if !in.record.Status.Ended() {
-		dl.discardRecorded(m)
-		return nil
-	}
 	var problem error
-	if api.RewoundWithParent(in.record.Status) {
+	if p := note.Point; p != nil && p.Execution != in.record.Execution {
+		problem = errors.New("it has continued as new or gone back since the plan was made")
+	} else if p != nil || api.RewoundWithParent(in.record.Status) {
 		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone, Guard: note.Guard, WithParent: true}
+		if p != nil {
+			o.Guard, o.Below = p.Guard(note.Guard), p.Below
+		}
 		if note.Asked {
 			o.Asked = rewound.Start
 		}
@@ -269,11 +272,26 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 			return problem
 		}
 	}
-	answer, err := partition.TellParentAgain(&dl.state, in.addr, in.record, problem)
-	if err != nil {
-		return err
+	var answers []partition.OutboxMessage
+	if note.Point != nil {
+		answers, problem = partition.RefusePoint(in.addr, rewound.Start, problem), nil
 	}
-	if err := dl.lanes.send(answer); err != nil {
+	if in.record.Status.Ended() {
+		end, err := partition.TellParentAgain(&dl.state, in.addr, in.record, problem)
+		if answers = append(answers, end...); err != nil {
+			return err
+		}
+	}
+	return dl.replyWith(m, answers...)
+}
+
+// deliverRefusedPoint suspends a parent; see [partition.RefusePoint].
+func (dl *delivery) deliverRefusedPoint(in *loadedInstance, sent *partition.OutboxMessage, reason string, m *message) error {
+	if r := in.record; r == nil || r.Execution != sent.ToExecution || r.Status.Ended() || r.SuspendedItself() {
+		dl.discard(m)
+		return nil
+	}
+	if err := dl.episodes.suspend(in, reason); err != nil {
 		return err
 	}
 	dl.discardRecorded(m)

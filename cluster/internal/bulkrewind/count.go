@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
-// Previewer says what the rewind of one orchestration would do.
-type Previewer func(context.Context, history.InstanceID) (history.Preview, error)
+// Previewer says what the rewind of one orchestration would do, and which others a job leaves to it.
+type Previewer func(context.Context, history.InstanceID) (_ history.Preview, covered []history.InstanceID, _ error)
 
 // Count previews the rewind of the first limit orchestrations of a list, and sums the plans up. The guard is that of
 // the rewinds.
@@ -48,7 +48,7 @@ type counter struct {
 	previewOf Previewer
 	guard     *history.Guard
 	todo      map[history.InstanceID]history.InstanceID // with their parents
-	// planned has the children that the accepted plans name as rewound, and kept those that they keep failed.
+	// planned has the runs that other plans cover, and kept those that accepted plans keep failed.
 	planned, kept map[history.InstanceID]bool
 }
 
@@ -73,7 +73,7 @@ func (n *counter) visit(ctx context.Context, id history.InstanceID) error {
 }
 
 func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
-	p, err := n.previewOf(ctx, id)
+	p, covered, err := n.previewOf(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -82,17 +82,12 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 		return nil
 	}
 	n.add(id, p, n.guard)
+	for _, other := range covered {
+		n.planned[other] = true
+	}
 	if p.Plan != nil && p.Plan.Guarded && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p) {
 		for _, child := range rewindways.KeptFailed(p.Plan) {
 			n.kept[child] = true
-		}
-		for _, s := range p.Plan.Steps {
-			if s.Instance != id {
-				n.planned[s.Instance] = true
-			}
-			if s.Reason == history.ReasonRewound {
-				n.planned[s.Target] = true
-			}
 		}
 	}
 	return nil

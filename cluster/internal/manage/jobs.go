@@ -161,7 +161,11 @@ func (r *JobRunner) Use(repairs *Repairs) { r.repairs = repairs }
 func (r *JobRunner) Page(ctx context.Context, j jobs.Job, after string, limit int) (ids []history.InstanceID, next string, err error) {
 	list, err := r.repairs.runs.Instances(ctx, InstancesQuery{Hub: j.Hub, Filter: j.Filter, Limit: limit, Cursor: after})
 	if err == nil && j.Change.Action == history.Rewind {
-		list.Instances, err = r.repairs.trees.LeaveToParents(ctx, r.bulkRewind(reprise.Attempt(ctx).Instance, j), list.Instances)
+		leave := r.repairs.trees.LeaveToParents
+		if j.Change.Guard.With().WithParents {
+			leave = family.OnePerTree
+		}
+		list.Instances, err = leave(ctx, r.bulkRewind(reprise.Attempt(ctx).Instance, j), list.Instances)
 	}
 	for _, in := range list.Instances {
 		ids = append(ids, in.Ref.ID)
@@ -196,11 +200,28 @@ func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRew
 	return family.BulkRewind{ID: id, Filter: j.Filter, AnyStatus: j.Change.HasPoint(), Reaches: func(ctx context.Context, ref api.InstanceRef) ([]history.InstanceID, error) {
 		ctx, cancel := context.WithTimeout(ctx, slowChangeTimeout)
 		defer cancel()
-		plan, err := r.repairs.planRewind(ctx, ref, j.Change.Undone, withGuard(j.Change).Guard)
+		plan, err := r.repairs.planRewind(ctx, r.repairs.inJob(id, j.Hub, j.Change, &j.Filter), ref, j.Change.Undone, withGuard(j.Change).Guard)
 		if errors.Is(jobError(ctx, err), jobs.ErrAgain) {
 			return nil, err
 		}
-		return append(plan.Reached, plan.KeptFailed...), nil // the job reports any other error when it comes to this instance
+		return slices.Concat(plan.Reached, plan.KeptFailed, plan.Covered), nil // the job reports any other error when it comes to this instance
+	}}
+}
+
+// inJob returns nil unless a job chooses points. If its filter is nil, that is read when it is needed.
+func (rp *Repairs) inJob(id history.InstanceID, hub history.TaskHub, c history.Change, f *history.Filter) *preview.InJob {
+	if !c.HasPoint() && !c.Guard.With().WithParents {
+		return nil
+	}
+	return &preview.InJob{ID: id, Matches: func(ctx context.Context, in *api.Instance) (bool, error) {
+		if f == nil {
+			job, err := rp.Job(ctx, hub, id)
+			if err != nil {
+				return false, err
+			}
+			f = &job.Filter
+		}
+		return rp.trees.Matches(ctx, *f, in)
 	}}
 }
 
@@ -238,7 +259,8 @@ func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of api.Ins
 	case history.Resume:
 		return rp.runs.Resume(ctx, api.ResumeRequest{Instance: of, Reason: c.Reason, Identity: who})
 	case history.Rewind:
-		return rp.Rewind(ctx, api.RewindRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, Reason: c.Reason, Identity: who})
+		job := rp.inJob(reprise.Attempt(ctx).Instance, of.Hub, c, nil)
+		return rp.rewindFor(ctx, job, api.RewindRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, Reason: c.Reason, Identity: who})
 	case history.Restart, history.Fork:
 		execution := history.ExecutionID(who.ID) // the same if the request is repeated
 		req := AnewRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, As: history.InstanceID(execution), Execution: execution, Identity: who}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/bulkrewind"
 	"github.com/reprise-run/reprise/cluster/internal/manage/preview"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/freeze"
 )
 
 func (m *Rooms) bindJobs(h api.Handlers) {
@@ -83,8 +84,12 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 	matching := rp.runs.eachInstance(ctx, r.Hub, r.Filter)
 	switch r.Change.Action {
 	case history.Rewind, history.Restart, history.Fork:
-		plans, err := bulkrewind.Count(ctx, matching, func(ctx context.Context, id history.InstanceID) (history.Preview, error) {
-			return rp.Preview(ctx, api.InstanceRef{Hub: r.Hub, ID: id}, r.Change)
+		plans, err := bulkrewind.Count(ctx, matching, func(ctx context.Context, id history.InstanceID) (history.Preview, []history.InstanceID, error) {
+			if rp.layouts.Freeze().Stage != freeze.Thawed {
+				return history.Preview{Refusal: preview.Sentences(api.ErrFrozen.Error())}, nil, nil
+			}
+			plan, err := rp.planRewind(ctx, rp.inJob(r.ID, r.Hub, r.Change, &r.Filter), api.InstanceRef{Hub: r.Hub, ID: id}, r.Change.Undone, r.Change.Guard)
+			return plan.Preview, append(plan.Reached, plan.Covered...), err
 		}, r.Change.Guard, maxPlans)
 		if err != nil {
 			return p, err

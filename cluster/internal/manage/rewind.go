@@ -20,15 +20,26 @@ import (
 // committed. An instance that still claims its steps gets the decisions. Errors: those of
 // [leader.Leader.Rewind].
 func (rp *Repairs) Rewind(ctx context.Context, req api.RewindRequest) error {
+	return rp.rewindFor(ctx, nil, req)
+}
+
+// rewindFor is [Repairs.Rewind] for a job, which may be nil.
+func (rp *Repairs) rewindFor(ctx context.Context, job *preview.InJob, req api.RewindRequest) error {
 	if err := rp.checkRewindOptions(ctx, req.Undone, req.Guard); err != nil {
 		return err
 	}
 	req.Guard = req.Guard.With() // a leader of the previous release guards only if there is one
-	plan, err := rp.planRewind(ctx, req.Instance, req.Undone, req.Guard)
+	plan, err := rp.planRewind(ctx, job, req.Instance, req.Undone, req.Guard)
 	if err == nil {
-		req.Found = plan.Found // only the leader may refuse: it may have done an earlier copy of the request
+		req.Guard, req.Found = plan.Guard, plan.Found // only the leader may refuse: it may have done an earlier copy of the request
 	} else if !errors.Is(err, api.ErrNotFound) {
 		return err
+	}
+	if plan.Top != "" { // the run that the caller means is not the one that the leader checks
+		if _, err := rp.runs.Status(ctx, api.StatusRequest{Instance: req.Instance, Run: req.Run}); err != nil {
+			return err
+		}
+		req.Instance.ID, req.Run = plan.Top, ""
 	}
 	send := func() error {
 		if req.Found != nil {
@@ -64,19 +75,19 @@ func (rp *Repairs) checkRewindOptions(ctx context.Context, choice history.Undone
 }
 
 // planRewind finds out what a rewind would repeat, and what speaks against it.
-func (rp *Repairs) planRewind(ctx context.Context, ref api.InstanceRef, choice history.Undone, guard *history.Guard) (preview.RewindPlan, error) {
+func (rp *Repairs) planRewind(ctx context.Context, job *preview.InJob, ref api.InstanceRef, choice history.Undone, guard *history.Guard) (preview.RewindPlan, error) {
 	root, err := rp.forecast(ctx, api.ForecastRequest{Instance: ref, Action: history.Rewind, Undone: choice, Guard: guard})
 	if err != nil {
 		return preview.RewindPlan{}, err
 	}
-	return preview.Rewind(ctx, root, choice, guard, rp.rewindSource())
+	return preview.Rewind(ctx, root, choice, guard, rp.rewindSource(job))
 }
 
 // rewindSource returns what the plan of a rewind reads from other partitions.
-func (rp *Repairs) rewindSource() preview.Source {
+func (rp *Repairs) rewindSource(job *preview.InJob) preview.Source {
 	return preview.Source{
 		Forecast: rp.forecast, Notes: rp.replaySagaNotes, UndoneAbove: rp.undoneByAncestors, WentOnAbove: rp.ancestorThatContinued,
-		Displacement: rp.queueRefusal, HasSaga: rp.hasSaga, Schedules: rp.flow.ScheduledRuns(),
+		Displacement: rp.queueRefusal, HasSaga: rp.hasSaga, Schedules: rp.flow.ScheduledRuns(), Status: rp.runs.Status, Job: job,
 	}
 }
 

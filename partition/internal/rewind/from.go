@@ -53,6 +53,11 @@ func (p *Past) pointOf(g *history.Guard) (step, error) {
 // stepsAt returns all steps that [history.Guard].From may mean. A plain name means those that have failed, if there are any.
 func (p *Past) stepsAt(g *history.Guard) []step {
 	all := p.steps()
+	if g.Pick == history.PickChild {
+		children := p.Children()
+		i := slices.IndexFunc(children, func(d *Decision) bool { return string(childOf(d)) == g.From })
+		return slices.DeleteFunc(all, func(s step) bool { return i < 0 || s[0] != children[i] })
+	}
 	if g.Pick == history.PickRelease {
 		return slices.DeleteFunc(all, func(s step) bool {
 			return !slices.ContainsFunc(s, func(d *Decision) bool { return p.hasRun(g.From, d) })
@@ -83,14 +88,14 @@ func (p *Past) stepsAt(g *history.Guard) []step {
 	return all
 }
 
-// hasRun reports whether a release has run an activity, a local activity, or a part of a child that has ended.
+// hasRun reports whether a release has run an activity, local or not. A child has steps of its own.
 func (p *Past) hasRun(release string, d *Decision) bool {
 	named := p.Rows[d.Row][0]
 	switch {
 	case d.Body.Kind() == history.KindLocalTaskRun && p.OnlyRelease == release:
 		return true
 	case d.Body.Kind() == history.KindLocalTaskRun:
-	case d.Outcome == nil:
+	case d.Outcome == nil, childOf(d) != "":
 		return false
 	case slices.ContainsFunc(history.AttemptsIn(d.Outcome.Body), func(a history.Attempt) bool { return a.Release == release }):
 		return true

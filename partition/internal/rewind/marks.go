@@ -141,10 +141,13 @@ func (w *Plan) markSteps() {
 		if undo := s[0].Undo; undo != nil && w.forgets(w.Past, undo) {
 			m.Step.Reason = history.ReasonUndoForgotten
 		}
+		if last.Reopened && !last.Void {
+			m.Step.Reason = history.ReasonRewound
+		}
 		if last.Skipped || last.Void && u == nil && m.IsForgottenUndo() {
 			continue
 		}
-		if m.Again = last.Void || !s.completed() && last.IsStep() && !last.Settled; m.Again && !last.Void {
+		if m.Again = last.Void || (!s.completed() || last.Reopened) && last.IsStep() && !last.Settled; m.Again && !last.Void {
 			m.Failure = last.keptFailure()
 		} else if last.Void && u != nil { // what has followed its undo may rely on that
 			m.after = u.Since

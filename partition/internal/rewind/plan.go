@@ -11,6 +11,8 @@ import (
 type Options struct {
 	Choice history.Undone
 	Guard  *history.Guard // not nil
+	// Below are the points in its children; see below.go.
+	Below []history.ChildPoint
 	// KeepsCancellation is set if only the permission to repeat steps lets the run forget that it was canceled.
 	KeepsCancellation bool
 	// OnWorker is set if an SDK of the Durable Task protocol has run the code.
@@ -105,7 +107,7 @@ func (w *Plan) IsResumed(d *Decision) bool {
 // RunsAgain reports whether the work of a decision is done a second time, if the code decides the same again.
 func (w *Plan) RunsAgain(d *Decision) bool {
 	switch {
-	case d.Void:
+	case d.Void, d.Reopened && d.HasResult():
 		return true
 	case d.Body.Kind() == history.KindLocalTaskRun:
 		return d.Row >= w.Cut && (d.Local == nil || !d.Local.Last.HasResult() && !d.Local.Last.Settled)

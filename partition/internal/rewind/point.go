@@ -52,6 +52,7 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	if w.failedIn = w.Cut; w.anew { // the failures that have arrived with its episode came before the step
 		w.failedIn = w.from.Row + 1
 	}
+	fromErr = cmp.Or(fromErr, w.reopen(p, o))
 	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
 	for _, u := range newest {
 		if !w.forgets(p, u) || !u.MayHaveActed() {

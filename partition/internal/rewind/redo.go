@@ -24,9 +24,10 @@ func (w *Plan) MarkRedone() {
 		// For a step that a saga has undone, the choice only confirms the redo. Its name must not reach others then.
 		chosen := w.Guard.Has(history.Redo, strconv.Itoa(int(s.number()))) || w.Guard.Has(history.Redo, s.name()) && !undone[s.name()]
 		chosen = chosen && w.followsPoint(s.first()) && !s[0].Void && undos[s.last().ID] == nil
-		if s.completed() && (chosen || w.anew && s[0] == w.from) {
+		anew := s.completed() && (chosen || w.anew && s[0] == w.from && !s[0].Reopened)
+		if anew || s[0].Reopened {
 			for _, d := range s {
-				d.Void = true
+				d.Void = d.Void || anew
 			}
 			until = append(until, max(until[len(w.redone)], s.last().EndedIn()))
 			w.redone = append(w.redone, s)
@@ -45,8 +46,11 @@ func (w *Way) followsPoint(d *Decision) bool {
 	return d.Row >= w.failedIn || w.anew && d.ID > w.from.ID
 }
 
-// IsRedone reports whether the step has succeeded, and runs again although nothing has undone it. m may be nil.
-func (m *Mark) IsRedone() bool { return m != nil && m.Again && m.Step.Before == history.WasCompleted }
+// IsRedone reports whether the step has succeeded, and runs again from its beginning although nothing has undone it.
+// m may be nil.
+func (m *Mark) IsRedone() bool {
+	return m != nil && m.Again && m.Step.Before == history.WasCompleted && m.Step.Reason != history.ReasonRewound
+}
 
 // Redo says how to recognize a redone step when the code asks for it. Its input may differ by then, and it must not be
 // mixed up with a step of its name that keeps its result.

@@ -53,8 +53,9 @@ func (w *Plan) NoteLostKeys(n *history.Note) error {
 		n.LostKeys = nil
 	}
 	for _, s := range w.redone { // all other requests must get their keys again, or their inputs would differ
-		key, _ := w.Past.requestKeyOf(s)
-		add(key)
+		if key, _ := w.Past.requestKeyOf(s); s[0].Void {
+			add(key)
+		}
 	}
 	return nil
 }

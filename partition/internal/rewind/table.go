@@ -194,7 +194,7 @@ func (m *Mark) whyRun() history.StepReason {
 		return history.ReasonNew
 	case s.Kind == history.StepCall || s.Kind == history.StepMessage:
 		return history.ReasonSentAgain
-	case s.Before == history.WasUndone, m.IsRedone():
+	case s.Before == history.WasUndone && s.Reason != history.ReasonRewound, m.IsRedone():
 		return history.ReasonNewKey
 	case s.Kind == history.StepChild:
 		return history.ReasonRewound

@@ -18,7 +18,8 @@ type BulkRewind struct {
 	Filter history.Filter
 	// AnyStatus is set if the job names a step, and so also reaches instances that have not failed.
 	AnyStatus bool
-	// Reaches returns the instances that are rewound with this one, or that its guarded plan keeps failed; none if its rewind is refused.
+	// Reaches returns the instances that are rewound with this one, or that its guarded plan keeps failed. If its rewind is
+	// refused, these are only the runs in which it has looked for the point.
 	Reaches func(context.Context, api.InstanceRef) ([]history.InstanceID, error)
 }
 
@@ -42,6 +43,24 @@ func (ts *Trees) LeaveToParents(ctx context.Context, job BulkRewind, page []*api
 		}
 	}
 	return rest, nil
+}
+
+// OnePerTree is [Trees.LeaveToParents] for a job that takes the parents along. The rewind of one child then covers its tree.
+func OnePerTree(ctx context.Context, job BulkRewind, page []*api.Instance) ([]*api.Instance, error) {
+	covered := make(map[history.InstanceID]bool)
+	for _, child := range page {
+		if child.Parent == nil || child.Parent.Instance.IsEntity() || covered[child.Ref.ID] {
+			continue
+		}
+		others, err := job.Reaches(ctx, child.Ref)
+		if err != nil {
+			return nil, fmt.Errorf("read the tree of %q: %w", child.Ref.ID, err)
+		}
+		for _, id := range others {
+			covered[id] = id != child.Ref.ID
+		}
+	}
+	return slices.DeleteFunc(page, func(in *api.Instance) bool { return covered[in.Ref.ID] }), nil
 }
 
 // ParentWentFirst reports whether an instance above a child was rewound, and comes before it in lists. These begin with

@@ -15,7 +15,7 @@ import (
 
 // Anew is [Rewind] for a restart or a fork, which runs under the ID as. Empty: it gets a random one.
 func Anew(ctx context.Context, root api.Forecast, c history.Change, as history.InstanceID, from Source) (_ RewindPlan, err error) {
-	t := rewoundTree{from: from, action: c.Action, as: as, choice: c.Undone, guard: c.Guard}
+	t := rewoundTree{search: newSearch(from, c.Undone, c.Guard), action: c.Action, as: as}
 	if t.out.Found, err = t.complete(ctx, t.request(root), &root); err != nil {
 		return RewindPlan{}, err
 	}

@@ -26,6 +26,9 @@ const refusedPatience = 500 * time.Millisecond
 // Source reads what the plan of a rewind needs.
 type Source struct {
 	Forecast func(context.Context, api.ForecastRequest) (api.Forecast, error)
+	Status   func(context.Context, api.StatusRequest) (api.Instance, error)
+	// Job is set if a job asks that chooses points.
+	Job *InJob
 	// Notes returns those that a history lacks. known is false if nobody can tell.
 	Notes func(context.Context, api.InstanceRef) (notes history.Notes, known bool, err error)
 	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
@@ -51,7 +54,11 @@ const (
 // RewindPlan says what a rewind does to an instance and to those below it.
 type RewindPlan struct {
 	history.Preview
+	// Guard and Found are for the request to the leader: that of the top run, if the preview names one.
+	Guard *history.Guard
 	Found *api.RewindFindings
+	// Covered are the runs whose points the rewind takes care of, also if it is refused.
+	Covered []history.InstanceID
 	// Reopening is what its schedule says. It is zero if the rewind is refused for more than an overlap.
 	Reopening scheduled.Reopening
 	// Reached are the instances below it that are rewound, too. KeptFailed are the children whose failures their parents keep.
@@ -64,11 +71,18 @@ type RewindPlan struct {
 // only those that answer soon. A leader of the previous release needs a guard that is not nil.
 func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
 	if claims(root) {
-		return RewindPlan{Preview: withShortRefusal(ofDecisions(root, guard), root.Obstacle)}, nil
+		return RewindPlan{Preview: withShortRefusal(ofDecisions(root, guard), root.Obstacle), Guard: guard}, nil
 	}
-	t := rewoundTree{from: from, action: history.Rewind, choice: choice, guard: guard}
-	if err := t.addRoot(ctx, t.request(root), root); err != nil {
+	t, named := rewoundTree{search: newSearch(from, choice, guard.With()), action: history.Rewind}, root.Instance.Ref
+	req, root, err := t.start(ctx, root)
+	if err == nil {
+		err = t.addRoot(ctx, req, root)
+	}
+	if err != nil {
 		return RewindPlan{}, err
+	}
+	if t.out.Guard, t.out.Covered = req.Guard, t.chosen; req.Instance != named {
+		t.out.Top = req.Instance.ID
 	}
 	return t.finish(ctx, root)
 }
@@ -124,11 +138,9 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 
 // rewoundTree adds up the forecasts of an instance and those below it.
 type rewoundTree struct {
-	from   Source
+	search
 	action history.Action
-	as     history.InstanceID // of a restart or a fork; empty: a random one
-	choice history.Undone
-	guard  *history.Guard
+	as     history.InstanceID   // of a restart or a fork; empty: a random one
 	missed []history.InstanceID // those that have dropped events
 
 	out       RewindPlan
@@ -136,11 +148,12 @@ type rewoundTree struct {
 	sum       history.RewindForecast // its lists have the same bounds as for one instance
 	events    int64                  // that were read
 	read      int                    // of sum.Children
+	lastPoint int                    // so many of them must be read, because the last one has a point
 	unchecked bool                   // a history lacks notes, and no code can replay it; or that of a parent is gone
 	// These count children by what happens to them.
-	running, purged, refused int
-	firstRefusal             string
-	unread                   string // the first reason why the plan of a restart or a fork lacks steps
+	running, purged, refused, reopened int
+	firstRefusal                       string
+	unread                             string // the first reason why the plan of a restart or a fork lacks steps
 	// repeats counts the objections that the permission to repeat work would overrule, if the refusal begins with one.
 	repeats int
 }
@@ -188,10 +201,11 @@ func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f ap
 	}
 	t.plan = newTreePlan(f.Rewind.Plan)
 	t.out.Found.Open = !f.Instance.Status.Ended()
-	if t.plan.Point == history.PointMissing { // nothing else matters then
+	if t.plan.Point == history.PointMissing || t.lost { // nothing else matters then
 		t.refuse(f.Obstacle, objectionsOf(f.Rewind)...)
 		return nil
 	}
+	t.refuseGone()
 	displaced, err := t.displacement(ctx, f)
 	if err != nil {
 		return err
@@ -280,7 +294,7 @@ func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) error {
 		Instance: above, Number: history.NoID, Kind: history.StepChild, Name: in.Name, Target: in.Ref.ID,
 		Before: before, Fate: history.FateDecide, Reason: history.ReasonOvertaken,
 	})
-	t.refuse(fmt.Sprintf("it is a part of %q, %s; look at that orchestration first; only if %s, add --run-again %s",
+	t.refuse(fmt.Sprintf("it is a part of %q, %s; look at that orchestration first; to rewind that one with it, add --with-parents; only if %s, add --run-again %s",
 		above, clause, condition, shell.Join([]string{in.Name})), history.ObjectionParent)
 	return nil
 }
@@ -294,7 +308,9 @@ func (t *rewoundTree) displacement(ctx context.Context, f api.Forecast) (string,
 
 // complete reads a forecast again if its history lacks notes, and adds its undone steps.
 func (t *rewoundTree) complete(ctx context.Context, req api.ForecastRequest, f *api.Forecast) (*api.RewindFindings, error) {
-	req.Found = &api.RewindFindings{Execution: f.Instance.Execution}
+	if req.Found == nil {
+		req.Found = &api.RewindFindings{Execution: f.Instance.Execution}
+	}
 	if f.Rewind.LacksNotes {
 		notes, known, err := t.from.Notes(ctx, req.Instance)
 		if req.Found.Notes = notes; len(notes) > 0 {
@@ -316,7 +332,9 @@ func (t *rewoundTree) complete(ctx context.Context, req api.ForecastRequest, f *
 	return req.Found, nil
 }
 
-func (t *rewoundTree) hasUnread() bool { return t.read < len(t.sum.Children) && t.events < maxEvents }
+func (t *rewoundTree) hasUnread() bool {
+	return t.read < len(t.sum.Children) && t.events < maxEvents || t.read < t.lastPoint
+}
 
 func (t *rewoundTree) addNext(ctx context.Context, req api.ForecastRequest) error {
 	child := t.sum.Children[t.read]
@@ -324,6 +342,8 @@ func (t *rewoundTree) addNext(ctx context.Context, req api.ForecastRequest) erro
 	add := t.addChild
 	if t.action != history.Rewind {
 		add = t.addRestartedChild
+	} else if child.Point != nil {
+		add = t.addReopened
 	}
 	if err := add(ctx, req); err != nil {
 		return fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
@@ -368,7 +388,7 @@ func (t *rewoundTree) addChild(ctx context.Context, req api.ForecastRequest) err
 	return nil
 }
 
-// addFailedChild refuses the whole tree if the child needs a choice. If no choice would help, it only fails again.
+// addFailedChild refuses the whole tree if the child needs a choice, or has a point. If no choice would help, it only fails again.
 // The message of its parent does not bring it the notes that it lacks, so its forecast stays as it is.
 func (t *rewoundTree) addFailedChild(ctx context.Context, req api.ForecastRequest, f api.Forecast) error {
 	id, whole := req.Child.ID, f
@@ -379,7 +399,9 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req api.ForecastReques
 	switch codes := objectionsOf(whole.Rewind); {
 	case err != nil:
 		return err
-	case whole.Obstacle != "" && (len(whole.Rewind.Undone) > 0 || displaced == "" && (slices.Contains(codes, history.ObjectionRepeats) || slices.Contains(codes, history.ObjectionDecision))):
+	case req.Child.Point != nil && displaced != "":
+		t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, displaced), history.ObjectionDisplaced)
+	case whole.Obstacle != "" && (req.Child.Point != nil || len(whole.Rewind.Undone) > 0 || displaced == "" && (slices.Contains(codes, history.ObjectionRepeats) || slices.Contains(codes, history.ObjectionDecision))):
 		t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, strings.TrimPrefix(whole.Obstacle, notRewindable)), codes...)
 		f = whole
 	case t.choice.Choice() == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone):
@@ -431,10 +453,12 @@ func (t *rewoundTree) addRewound(f api.Forecast, conditional bool) {
 		r.Conditional = r.Conditional || conditional
 		sum.Reruns = append(sum.Reruns, r)
 	}
-	room := min(len(one.Children), history.MaxWantedChildren-len(sum.Children))
-	for _, c := range one.Children[:room] {
-		c.Conditional = c.Conditional || conditional
-		sum.Children = append(sum.Children, c)
+	sum.MoreChildren += one.MoreChildren
+	for _, c := range one.Children {
+		if c.Conditional = c.Conditional || conditional; c.Point == nil && len(sum.Children) >= history.MaxWantedChildren {
+			sum.MoreChildren++
+		} else if sum.Children = append(sum.Children, c); c.Point != nil {
+			t.lastPoint = len(sum.Children)
+		}
 	}
-	sum.MoreChildren += one.MoreChildren + len(one.Children) - room
 }

@@ -19,6 +19,9 @@ func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 	if redoes {
 		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again with new idempotency keys.", stepnames.Undone(undone))
 		s.add("Keys of your own, such as an order number, stay the same, so a service may ignore the step as a duplicate.")
+	} else if t.reopened > 0 {
+		s.add("%q goes back, and waits for new results. The point lies in %d of its sub-orchestrations. These keep their IDs, and go back when their parents call them again.",
+			root.Ref.ID, t.reopened)
 	} else if t.plan.Point == history.PointChosen {
 		s.add("It goes back to the step that you have chosen, and continues from there.")
 	} else {

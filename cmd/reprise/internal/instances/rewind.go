@@ -1,6 +1,7 @@
 package instances
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -197,20 +198,22 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 	if r.change.Action != history.Rewind {
 		return r.explain(ctx, id, r.startAnew(ctx, id))
 	}
-	if len(r.change.Guard.Decisions) > 0 { // only the plan from before tells which of them apply
+	var top history.InstanceID
+	if g := r.change.Guard; len(g.Decisions) > 0 || g.WithParents { // only the plan from before tells which apply, and which run is the top
 		switch preview, err := r.plan(ctx, id, r.change); {
 		case errors.Is(err, client.ErrUnavailable):
 			return err
 		case err != nil && !errors.Is(err, client.ErrNotFound):
 			r.p.Note("could not check the names in the decisions: %v", err)
 		case preview.Plan != nil:
+			top = preview.Top
 			warnUnused(r.p, preview.Plan.Unused)
 		}
 	}
 	if err := r.c.RewindWith(ctx, id, client.RewindOptions{Reason: r.change.Reason, Undone: r.change.Undone, Guard: r.change.Guard}); err != nil {
 		return r.explain(ctx, id, err)
 	}
-	return r.report(ctx, id)
+	return r.report(ctx, cmp.Or(top, id))
 }
 
 // explain returns the error of a change. For a refusal, it first shows the plan and the choices, if it can read them.
