@@ -298,7 +298,7 @@ var (
 	// mended are in most Guarded cases.
 	mended = features{Rewind, RewindRedo, RewindFrom, Fallback, Parallel}
 	// reruns are the repairs of a case with Reruns, and aroundReruns what it often has.
-	reruns       = features{Rerun, Interrupt, RerunFirst, RerunLast, RerunWithParents, RerunChild}
+	reruns       = features{Rerun, Interrupt, RerunWithParents, RerunFirst, RerunLast, RerunChild}
 	aroundReruns = features{Restart, Fork, Event, Update, Child, Parallel, Book, Chained, NoUndo, Slow, Crash, CrashNode, Cancel, Terminate}
 	// frequent are options of many steps there, the first ones of most.
 	frequent = features{NoUndo, Caught, Down, Slow, Stubborn, Within, AnswerLost, RetryWith, Chained}

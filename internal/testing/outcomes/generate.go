@@ -142,6 +142,9 @@ func (g Generator) program(number int) *rapid.Generator[Program] {
 			if p.Then = append(rapid.SliceOfN(g.rerun(), 1, 3).Draw(t, "reruns"), p.Then...); p.Then[0].Do == Interrupt {
 				slow := Step{Do: Charge, With: features{Slow}} // most programs end too soon
 				p.Steps = slices.Insert(p.Steps, rapid.IntRange(1, len(p.Steps)).Draw(t, "slow"), slow)
+			} else if p.Then[0].Do == RerunWithParents || p.Then[0].Do == RerunChild { // most have no child
+				child := Step{Do: Child, With: g.options(t, Child), Steps: rapid.SliceOfN(g.step(features{Child}), 1, 3).Draw(t, "steps")}
+				p.Steps = slices.Insert(p.Steps, rapid.IntRange(0, 1).Draw(t, "child"), child)
 			}
 		}
 		p.Queued = rapid.Bool().Draw(t, "queued") && slices.Contains(g.on[asOption], Queued)

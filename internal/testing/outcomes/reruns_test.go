@@ -35,6 +35,8 @@ func TestReruns(t *testing.T) {
 		{"a local step", rerunOf(Repair{Do: RerunLast}, pay(Local), pay(Local)), nil},
 		{"a call of an entity", rerunOf(Repair{Do: Rerun}, step(Book, NoUndo), step(Signal), pay()), nil},
 		{"a child", rerunOf(Repair{Do: Rerun}, block(Child, pay(), pay()), pay()), nil},
+		{"a step in a child", rerunOf(Repair{Do: RerunWithParents}, block(Child, pay(), pay()), pay()), nil},
+		{"a step in a grandchild", rerunOf(Repair{RerunWithParents, 1}, block(Child, block(Child, pay())), pay()), nil},
 		{"a crash at the rewind", rerunOf(Repair{Do: Rerun}, pay(), struck(Blackout, Rewound)), nil},
 	}
 	for _, with := range []features{{Workers}, {OldRules, OwnNames}} {
