@@ -119,7 +119,7 @@ var bugs = []plantedBug{
 		"ok && w.isUnanswered(d)", "ok && !BUG && w.isUnanswered(d)", []Rule{callActsOnce}, features{Guarded, OldRules}},
 
 	{keepsKey, "partition/internal/rewind/stepkeys.go",
-		"if !key.IsZero() && !listed[key] {", "if !BUG && !key.IsZero() && !listed[key] {", []Rule{namedActsAnew}, features{Reruns}},
+		"if !key.IsZero() && !listed[key] {", "if !BUG && !key.IsZero() && !listed[key] {", []Rule{namedActsAnew}, features{Reruns, OwnNames}},
 	{redoesLater, "partition/internal/rewind/redo.go",
 		"if s.completed() && (chosen ||", "if s.completed() && (chosen || BUG && w.anew && s.number() > w.from.ID ||", []Rule{callActsOnce}, features{Reruns}},
 	{deliversDropped, "partition/internal/rewind/messages.go",
