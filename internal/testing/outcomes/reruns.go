@@ -169,7 +169,7 @@ func (o *order) rerun(root reprise.InstanceID, r Repair, e *evidence) error {
 		return err
 	}
 	if p := &named[0]; !p.ended && slices.ContainsFunc(plan.Steps, func(s history.PlannedStep) bool {
-		return s.Instance == p.instance && s.Number == p.number && s.Before == history.WasCompleted
+		return s.Instance == p.instance && s.Number == p.number && s.Before == history.WasCompleted && s.Fate == history.FateRun
 	}) {
 		p.succeeded = time.Now() // its result came too late for the history
 	}
