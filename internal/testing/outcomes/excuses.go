@@ -24,7 +24,7 @@ const (
 	atLeastOnce     limit = "An activity runs at least once"
 	countsAsBegun   limit = "If a host is lost, or the turn of a local activity is given up, an attempt that may have begun counts as one that may have acted."
 	operatorKeeps   limit = "relies on no step that a saga has undone, unless the operator chooses that"
-	operatorRepeat  limit = "A restart, a fork, and a rewind that allows repeats can repeat effects."
+	operatorRepeat  limit = "A rewind, a restart or a fork that allows repeats can repeat effects."
 	staysUntaken    limit = "An event that the code has not taken stays until somebody dismisses it"
 	queryFails      limit = "A query fails while its code or its codec is unavailable."
 	permitsNotCalls limit = "Calls can arrive closer together than their permits were granted."
