@@ -4,6 +4,7 @@ package outcomes
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/reprise-run/reprise"
@@ -32,6 +33,13 @@ type entry struct {
 	Instance reprise.InstanceID
 	Receipt  receipt
 	Void     bool
+	// VoidAt is the number of entries when it was undone.
+	VoidAt int `json:",omitempty"`
+}
+
+// isRedoneIn reports whether the step of an entry has made another one after its undo.
+func (e entry) isRedoneIn(all []entry) bool {
+	return slices.ContainsFunc(all[e.VoidAt:], func(later entry) bool { return later.Path == e.Path && later.Instance == e.Instance })
 }
 
 const unbook = "Unbook"
@@ -92,7 +100,9 @@ func bindOperations[P any](c code, r *reprise.Registry) {
 	})
 	reprise.Bind(r, operationOf[P](unbook), func(_ *reprise.EntityContext, a *account[P], in entry) (receipt, error) {
 		for i, e := range a.Entries {
-			a.Entries[i].Void = e.Void || e.Path == in.Path && e.Instance == in.Instance
+			if !e.Void && e.Path == in.Path && e.Instance == in.Instance {
+				a.Entries[i].Void, a.Entries[i].VoidAt = true, len(a.Entries)
+			}
 		}
 		a.Undos = append(a.Undos, c.order(in.Path).ledger.beginUndo(undoStart{stepOfRun{in.Instance, in.Path}, true}))
 		c.at(Undone, in.Path)

@@ -319,6 +319,11 @@ func (o *order) readAccount(e *evidence) error {
 				f.voided = before[i].voided
 			}
 		}
+		// A run that was interrupted has gone on after the last reading. If its entry was undone and then made again, both
+		// the entry and its undo came before the rewind.
+		if entry.Void && f.voided == e.life() && e.life() > 0 && e.repairs[e.life()-1] == Interrupt && entry.isRedoneIn(a.Entries) {
+			f.life, f.voided = min(f.life, e.life()-1), e.life()-1
+		}
 		e.booked = append(e.booked, f)
 	}
 	e.effects = append(e.effects, e.booked...)
