@@ -140,23 +140,16 @@ func replacedExecution(r *Record, by history.Action, next history.ExecutionID) E
 // copyOf returns the name under which a rewind stores the old history of an execution.
 func copyOf(r *Record) history.ExecutionID { return r.Execution + "/old" }
 
-// copyMarker is the key of the marker that stands for that copy until the record lists it.
-func copyMarker(a Address, r *Record) []byte {
-	return rows.UnfinishedKey(a.Partition, historyPrefix(a, copyOf(r)))
-}
-
 // keepExecution copies the history before a rewind cuts it, and lists the copy. The record must be the old one.
-// A [StagedRewind] makes the copy itself.
+// [RewindStaged] makes the copy itself.
 func (w *rewinding) keepExecution() (err error) {
 	r, size := w.r, w.sizes[len(w.sizes)-1]
-	to := w.Store
-	if !w.staged && size.bytes+r.Episodes*int64(len(historyKey(w.a, copyOf(r), 0))) > rows.UnsplitBytes {
-		w.WriteAhead(copyMarker(w.a, r), rows.EmptyValue)
-		defer w.Delete(copyMarker(w.a, r))
-		to = allAhead{to}
-	}
-	for next := []byte{}; next != nil && err == nil && !w.staged; {
-		next, err = copyHistory(to, w.a, r, next)
+	switch {
+	case w.staged:
+	case size.bytes+r.Episodes*int64(len(historyKey(w.a, copyOf(r), 0))) > rows.UnsplitBytes:
+		err = copyHistoryAhead(w.Store, w.a, r)
+	default:
+		err = copyHistory(w.Store, w.a, r)
 	}
 	if err != nil {
 		return err
@@ -176,8 +169,24 @@ func (w *rewinding) keepExecution() (err error) {
 	return err
 }
 
-// copyHistory copies a page of a history's rows. from and next are ends of their keys; next is nil after the last page.
-func copyHistory(s Store, a Address, r *Record, from []byte) (next []byte, _ error) {
+// copyHistoryAhead is [copyHistory] for a long history. A marker stands for the copy until the entry that lists it.
+func copyHistoryAhead(s Store, a Address, r *Record) error {
+	marker := rows.UnfinishedKey(a.Partition, historyPrefix(a, copyOf(r)))
+	s.WriteAhead(marker, rows.EmptyValue)
+	defer s.Delete(marker)
+	return copyHistory(allAhead{s}, a, r)
+}
+
+// copyHistory copies the rows of a history to [copyOf].
+func copyHistory(s Store, a Address, r *Record) (err error) {
+	for next := []byte{}; next != nil && err == nil; {
+		next, err = copyPage(s, a, r, next)
+	}
+	return err
+}
+
+// copyPage copies some of them. from and next are ends of their keys; next is nil after the last page.
+func copyPage(s Store, a Address, r *Record, from []byte) (next []byte, _ error) {
 	var page [][2][]byte
 	prefix, to, size := historyPrefix(a, r.StoredAs()), historyPrefix(a, copyOf(r)), 0
 	err := s.Scan(slices.Concat(prefix, from), rows.PrefixEnd(prefix), func(key, value []byte) bool {

@@ -54,7 +54,7 @@ type RewindOptions struct {
 
 // Rewind lets an instance run on from before its failure, or from another step. If it has not ended, all its messages
 // must be stored. The caller carries out the effects, and then gives the instance a turn. If the error is an
-// [history.ErrNotRewindable], nothing is written. A run that [IsLarge] needs [StageRewind], if the cluster has the level.
+// [history.ErrNotRewindable], nothing is written. A run that [IsLarge] needs [RewindStaged], if the cluster has the level.
 func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx Effects, err error) {
 	w, err := planRewind(s, a, r, o)
 	if err != nil {

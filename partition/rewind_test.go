@@ -33,7 +33,8 @@ func TestRewindOfManyEvents(t *testing.T) {
 			t.Errorf("rewind with %d events: %v; %d rows before, %d afterwards", events, err, rows, len(s.rows))
 		}
 		if want != nil {
-			if x, err := StageRewind(s, anAddress, r, RewindOptions{}, at(3)); err != nil || r.Stored != int64(events+1) || x.rows.LastBytes > 1<<12 {
+			last := &lastEntry{mapStore: s}
+			if _, err := RewindStaged(last, anAddress, r, RewindOptions{}, at(3)); err != nil || r.Stored != int64(events+1) || last.bytes > 1<<12 {
 				t.Errorf("staged rewind with %d events: %v; %d are returned", events, err, r.Stored)
 			}
 		}

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -9,8 +8,8 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// The rewind of a large run is staged, so that no entry is large and the partition does not wait for it. [Rewind] runs on a
-// recording. The copy of the history, the kept rows and the returned messages are then written ahead, and one entry commits
+// The rewind of a large run is staged, so that no entry is large. [Rewind] runs on a recording.
+// The copy of the history, the kept rows and the returned messages are then written ahead, and one entry commits
 // the rest. After a crash before that, [DeleteOrphans] leaves the run as it was.
 
 // A run is large beyond one of these sizes. Below them, all that a rewind writes fits into one entry and its pieces.
@@ -27,60 +26,38 @@ func IsLarge(r *Record) bool {
 	return max(r.Events, r.Kept, r.Stored) > largeEvents || r.WholeBytes()+r.StoredBytes > largeBytes || r.Streams.Bytes > largeStreamBytes
 }
 
-// StagedRewind has the writes of a rewind. It holds only while the record of the instance does not change.
-type StagedRewind struct {
-	a             Address
-	before, after Record
-	fx            Effects
-	rows          *rows.Staged
-	copyFrom      []byte // see [copyHistory]
-}
-
-// StageRewind notes what [Rewind] would write, or returns its error. It changes r. A run that has not ended would
-// read the pages, so nothing may happen until its commit.
-func StageRewind(from Reader, a Address, r *Record, o RewindOptions, now time.Time) (_ *StagedRewind, err error) {
-	x, recording := &StagedRewind{a: a, before: *r, copyFrom: []byte{}}, rows.NewRecording(from)
-	var s Store = recording
-	if counted, ok := from.(Reserver); ok {
-		s = struct {
+// RewindStaged has the effect and the result of [Rewind]. The entry that is open must be empty: it would come after the
+// pages, and might delete their keys.
+func RewindStaged(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx Effects, err error) {
+	after, err := DecodeRecord(r.Encode()) // r stays as it is after a refusal
+	if err != nil {
+		return fx, err
+	}
+	recording := rows.NewRecording(s)
+	var draft Store = recording
+	if counted, ok := s.(Reserver); ok {
+		draft = struct {
 			Store
 			Reserver
-		}{s, counted}
+		}{draft, counted}
 	}
 	o.staged = true
-	if x.fx, err = Rewind(s, a, r, o, now); err != nil {
-		return nil, err
+	if fx, err = Rewind(draft, a, after, o, now); err != nil {
+		return fx, err
 	}
-	if x.rows, err = recording.Stage(a); err == nil && x.rows.LastBytes > maxLastBytes {
-		err = fmt.Errorf("%w: its open work and its updates need an entry of %d bytes; at most %d are allowed; restart it instead", history.ErrNotRewindable, x.rows.LastBytes, maxLastBytes)
+	staged, err := recording.Stage(a)
+	if err != nil {
+		return fx, err
 	}
-	x.after = *r
-	return x, err
-}
-
-// WritePage writes the next rows ahead. It returns false if none are left.
-func (x *StagedRewind) WritePage(s Store) (wrote bool, err error) {
-	if x.copyFrom == nil {
-		return x.rows.WritePage(s), nil
+	if staged.LastBytes > maxLastBytes {
+		return fx, fmt.Errorf("%w: its open work and its updates need an entry of %d bytes; at most %d are allowed; restart it instead", history.ErrNotRewindable, staged.LastBytes, maxLastBytes)
 	}
-	if len(x.copyFrom) == 0 {
-		s.WriteAhead(copyMarker(x.a, &x.before), rows.EmptyValue)
+	if err := copyHistoryAhead(s, a, r); err != nil {
+		return fx, err
 	}
-	x.copyFrom, err = copyHistory(allAhead{s}, x.a, &x.before, x.copyFrom)
-	return true, err
-}
-
-// Commit has the effect and the result of [Rewind], after the last page.
-func (x *StagedRewind) Commit(s Store, r *Record) Effects {
-	s.Delete(copyMarker(x.a, &x.before))
-	x.rows.Finish(s)
-	*r = x.after
-	return x.fx
-}
-
-// Abandon deletes the pages that are written.
-func (x *StagedRewind) Abandon(s Store) error {
-	return cmp.Or(rows.DeleteUnfinished(s, copyMarker(x.a, &x.before)), rows.DeleteUnfinished(s, rows.StagedPrefix(x.a)))
+	staged.Write(s)
+	*r = *after
+	return fx, nil
 }
 
 // withoutStaged hides the pages of a rewind that a new leader is still deleting.

@@ -11,6 +11,38 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
+// lastEntry is a store that keeps back what is not written ahead.
+type lastEntry struct {
+	*mapStore
+	writes []func()
+	bytes  int
+	// beforePage is called before each marker, if it is set.
+	beforePage func()
+}
+
+func (e *lastEntry) Set(key, value []byte) {
+	e.writes, e.bytes = append(e.writes, func() { e.mapStore.Set(key, value) }), e.bytes+len(key)+len(value)
+}
+
+func (e *lastEntry) Delete(key []byte) {
+	e.writes = append(e.writes, func() { e.mapStore.Delete(key) })
+}
+
+func (e *lastEntry) DeleteRange(from, to []byte) {
+	e.writes = append(e.writes, func() { e.mapStore.DeleteRange(from, to) })
+}
+
+func (e *lastEntry) AddSize(key []byte, bytes int64) {
+	e.writes = append(e.writes, func() { e.mapStore.AddSize(key, bytes) })
+}
+
+func (e *lastEntry) WriteAhead(key, value []byte) {
+	if TableOf(key) == TableUnfinished && e.beforePage != nil {
+		e.beforePage()
+	}
+	e.mapStore.WriteAhead(key, value)
+}
+
 // A staged rewind writes the same rows as one at once. Before its commit, it changes neither the plan nor the checks, and
 // a new leader removes it, also after a restore into other partitions.
 func TestStagedRewindCountsOnlyAfterItsCommit(t *testing.T) {
@@ -45,24 +77,23 @@ func TestStagedRewindCountsOnlyAfterItsCommit(t *testing.T) {
 			return fmt.Sprint(len(f.Plan.Steps), f.Plan.MoreSteps, err)
 		}
 		before, atOnce, planned := clone(), clone(), plan()
-		_, err := Rewind(atOnce, anAddress, read(), o, at(0))
+		must(t, copyHistory(atOnce, anAddress, read()))
+		_, err := Rewind(atOnce, anAddress, read(), RewindOptions{Guard: guard, staged: true}, at(0)) // so it holds its open work, too
 		must(t, err)
-		x, err := StageRewind(g.s, anAddress, read(), o, at(0))
-		must(t, err)
-		same("the planning", g.s, before)
 		pages := 0
-		for wrote := true; wrote; pages++ {
-			wrote, err = x.WritePage(g.s)
-			must(t, err)
+		last := &lastEntry{mapStore: g.s, beforePage: func() {
 			if bad, err := g.check(); err != nil || len(bad) > 0 || plan() != planned {
 				t.Fatalf("page %d: %v, %v; the plan is %s, want %s", pages, bad, err, plan(), planned)
 			}
-			crashed, abandoned := clone(), clone()
+			crashed := clone()
 			must(t, DeleteOrphans(crashed, anAddress.Partition))
 			same("a crash", crashed, before)
-			must(t, x.Abandon(abandoned))
-			same("an abandoned rewind", abandoned, before)
-		}
+			pages++
+		}}
+		after := read()
+		fx, err := RewindStaged(last, anAddress, after, o, at(0))
+		must(t, err)
+		last.beforePage()
 		if pages < 6 {
 			t.Fatalf("only %d pages", pages)
 		}
@@ -78,7 +109,11 @@ func TestStagedRewindCountsOnlyAfterItsCommit(t *testing.T) {
 		}
 		same("a restore", dealt, newMapStore())
 
-		g.resumed(x.Commit(g.s, g.r))
+		for _, write := range last.writes {
+			write()
+		}
+		*g.r = *after
+		g.resumed(fx)
 		same("the commit", g.s, atOnce)
 		g.turn(nil)
 	}

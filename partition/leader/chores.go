@@ -93,8 +93,7 @@ func (l *loop) allChores() []chore {
 		l.paced(new(background.Pacer), chore{whileThawed, l.hubDeletion.due, l.hubDeletion.step}),
 		{whileThawed, l.expiry.due, l.expiry.step},
 		{always, l.bulkPurges.due, l.purgeBulkPage},
-		{always, l.purger.due, l.purger.step},                                        // each purge checks the state itself, because requests need an answer
-		{always, l.largeRewinds.due, func() error { return l.largeRewinds.step(l) }}, // likewise
+		{always, l.purger.due, l.purger.step}, // each purge checks the state itself, because requests need an answer
 		{unlessPaused, l.limiters.due, l.limiters.serveDue},
 		{unlessPaused, l.limiters.sweepDue, l.limiters.sweepPage},
 		{always, l.answers.due, l.answers.deleteOld},

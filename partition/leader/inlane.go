@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -25,8 +24,6 @@ type inLane struct {
 	calls     []laneCall
 	held      []*laneDelivery // wait for the next round of the [pace], in order
 	usage     usage
-	// awaitsRewind is set while its next message waits for [largeRewinds].
-	awaitsRewind bool
 }
 
 // laneCall is a [Leader.Deliver] call that waits until its messages are recorded.
@@ -104,7 +101,7 @@ func (d *laneDelivery) handle(l *loop) error {
 
 func (l *loop) heldDue() time.Duration {
 	return dueIf(slices.ContainsFunc(l.lanes.inLanes, func(lane *inLane) bool {
-		return len(lane.held) > 0 && !lane.awaitsRewind && l.lanes.mayDeliver(&lane.usage)
+		return len(lane.held) > 0 && l.lanes.mayDeliver(&lane.usage)
 	}))
 }
 
@@ -152,10 +149,10 @@ func (d *laneDelivery) deliver(l *loop, lane *inLane) (through uint64, finished 
 			continue // it was sent again, or delivered in an earlier round
 		case !l.instances.takesMessages() || len(l.inFlight) >= maxInFlight:
 			return n - 1, true, nil // refuse this message and all after it, so that there is no gap
-		case lane.awaitsRewind, !l.lanes.mayDeliver(&lane.usage):
+		case !l.lanes.mayDeliver(&lane.usage):
 			return 0, false, nil
 		}
-		if err := d.deliverOne(l, lane, n, data); err != nil || lane.awaitsRewind {
+		if err := d.deliverOne(l, lane, n, data); err != nil {
 			return 0, false, err
 		}
 	}
@@ -172,10 +169,7 @@ func (d *laneDelivery) deliverOne(l *loop, lane *inLane, n uint64, data []byte) 
 	lane.waiting = append(lane.waiting, m)
 	lane.bytes += m.sentBytes
 	l.lanes.noteDelivered(&lane.usage)
-	if err := l.delivery.deliver(sent, m); errors.Is(err, errPreparing) {
-		lane.drop(m)
-		lane.received, lane.awaitsRewind = n-1, true
-	} else if err != nil {
+	if err := l.delivery.deliver(sent, m); err != nil {
 		return err
 	}
 	if sent.Event.Body.Kind() == history.KindEntityOperationSignaled {

@@ -30,14 +30,12 @@ type instances struct {
 	runnable    turnQueues        // wait for a turn, or for answers to queries
 	overflows   overflows
 	workerLines *workerLines
-
-	largeRewinds *largeRewinds
-	tentative    tentativeStarts
-	retried      int               // of those in runnable: parked instances that are tried again
-	unstored     []waitingInstance // have messages that are only in memory, oldest first
-	resting      []restingInstance // wait after an episode that failed, the next one first
-	nextReady    []byte            // where the next page of the ready list begins; nil: at the end
-	leftReady    bool              // some instances in the ready list have to be read again
+	tentative   tentativeStarts
+	retried     int               // of those in runnable: parked instances that are tried again
+	unstored    []waitingInstance // have messages that are only in memory, oldest first
+	resting     []restingInstance // wait after an episode that failed, the next one first
+	nextReady   []byte            // where the next page of the ready list begins; nil: at the end
+	leftReady   bool              // some instances in the ready list have to be read again
 
 	bytes, reported int64 // the memory of all loaded instances, and what the pool knows of it
 

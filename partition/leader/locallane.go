@@ -1,8 +1,6 @@
 package leader
 
 import (
-	"errors"
-	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -18,8 +16,6 @@ type localLane struct {
 	bytes     int    // of the payloads in queue
 	usage     usage
 	more      bool // messages from next on may be only in the state
-	// awaitsRewind is set while the first message waits for [largeRewinds].
-	awaitsRewind bool
 }
 
 // localMessage is a message of the partition to itself.
@@ -53,7 +49,7 @@ func (q *localLane) add(m localMessage) {
 
 func (ls *lanes) localDue() time.Duration {
 	room := ls.instances.takesMessages() && ls.state.open.size() < ls.cfg.Limits.EntryBytes && len(ls.inFlight) < maxInFlight
-	return dueIf(room && !ls.local.awaitsRewind && (len(ls.local.queue) > 0 || ls.local.more) && ls.mayDeliver(&ls.local.usage))
+	return dueIf(room && (len(ls.local.queue) > 0 || ls.local.more) && ls.mayDeliver(&ls.local.usage))
 }
 
 // deliverLocal delivers messages of the partition to itself as long as there is room.
@@ -70,15 +66,11 @@ func (ls *lanes) deliverLocal() error {
 		q.queue[0] = localMessage{}
 		q.queue = q.queue[1:]
 		q.bytes -= next.payloadBytes()
-		delivered := q.delivered
 		q.delivered = next.number
 		m := &message{}
 		m.OutboxNumber, m.Pieces = next.number, next.pieces
 		ls.noteDelivered(&q.usage)
-		if err := ls.delivery.deliver(next.message, m); errors.Is(err, errPreparing) {
-			q.queue, q.bytes = slices.Insert(q.queue, 0, next), q.bytes+next.payloadBytes()
-			q.delivered, q.awaitsRewind = delivered, true
-		} else if err != nil {
+		if err := ls.delivery.deliver(next.message, m); err != nil {
 			return err
 		}
 		if err := ls.proposeIfFull(); err != nil {

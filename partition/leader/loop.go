@@ -42,7 +42,6 @@ type loop struct {
 	indexer      indexer
 	purger       purger
 	bulkPurges   bulkPurges
-	largeRewinds largeRewinds
 	retention    retention
 	expiry       expiry
 	hubDeletion  hubDeletion
@@ -105,8 +104,6 @@ func newLoop(cfg Config) *loop {
 	l.failedSignals = failedSignals{base: b}
 	l.limiters = limiters{base: b}
 	l.streamWrites.base, l.streamWrites.activities = b, &l.activities
-	l.largeRewinds = largeRewinds{base: b, readers: &l.readers, lanes: &l.lanes}
-	l.instances.largeRewinds = &l.largeRewinds
 	l.cuts = cuts{base: b}
 	l.indexer = indexer{base: b}
 	l.lister = lister{base: b, instances: &l.instances}

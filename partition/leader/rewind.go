@@ -11,7 +11,6 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -58,17 +57,12 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	}
 	// The loop cannot wait for memory, so the caller does. Short histories are read too quickly to add up.
-	waits := in.record.Status.Ended() && l.largeRewinds.takes(in.record)
-	if pool := l.cfg.Memory.Replays; !waits && rewindBytes(in.record) > pool.Size()/4 && pool.Used() > pool.Size()/2 {
+	if pool := l.cfg.Memory.Replays; rewindBytes(in.record) > pool.Size()/4 && pool.Used() > pool.Size()/2 {
 		q.done <- outcome{err: fmt.Errorf("%w: %w", api.ErrOverloaded, errMemoryBusy)}
 		return nil
 	}
 	before := *in.record
 	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes, Guard: r.Guard, Below: found.Below, Job: found.Job})
-	if errors.Is(err, errPreparing) {
-		l.largeRewinds.wait(q, in.addr)
-		return nil
-	}
 	if errors.Is(err, api.ErrNotRewindable) {
 		l.answer(q, api.StartAnswer{}, err)
 		return nil
@@ -89,7 +83,6 @@ func takesDecisions(r *partition.Record, g *history.Guard) bool {
 }
 
 // rewind carries out [partition.Rewind]. If that is not possible, it returns [api.ErrNotRewindable], and nothing has changed.
-// The same holds for [errPreparing].
 //
 // The next turn writes the same rows of history that this entry deletes. The pieces of a large row go to
 // the log before their entry, so that turn needs another entry: this one would delete them.
@@ -105,11 +98,7 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 			return err
 		}
 	}
-	commit := ep.rewindAtOnce
-	if ep.instances.largeRewinds.takes(in.record) {
-		commit = ep.instances.largeRewinds.commit
-	}
-	fx, err := commit(in, o)
+	fx, err := ep.writeRewind(in, o)
 	if err != nil {
 		return err
 	}
@@ -131,16 +120,6 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 	return ep.runOn(in, fx)
 }
 
-func (ep *episodes) rewindAtOnce(in *loadedInstance, o partition.RewindOptions) (partition.Effects, error) {
-	ep.instances.largeRewinds.abandon(in.addr) // it may have been large a moment ago
-	s := struct {
-		partition.Store
-		*rewindMemory
-	}{&ep.state, takeForRewind(&ep.cfg.Memory, &ep.state, rewindBytes(in.record))}
-	defer s.give()
-	return partition.Rewind(s, in.addr, in.record, o, ep.now)
-}
-
 // stopWork gives up the episode and the attempts of an execution that a rewind has stopped.
 func (ep *episodes) stopWork(in *loadedInstance) {
 	ep.dropJob(in)
@@ -152,60 +131,6 @@ func (ep *episodes) stopWork(in *loadedInstance) {
 	in.timingOut, in.noTimerBefore, in.scanned = nil, time.Time{}, inboxScan{}
 	ep.heldEvents.release(in.ref)
 }
-
-// refuseLargeRewind returns [api.ErrNotRewindable] if the node has too little memory for a rewind, which reads the whole
-// history.
-func refuseLargeRewind(b *memory.Budget, rec *partition.Record) error {
-	most := b.Replays.Size() + b.Executions
-	if bytes := rec.Bytes + rec.StoredBytes; bytes > most {
-		return fmt.Errorf("%w: its history has %d MiB, and the node has memory for %d MiB; give the nodes more memory, or restart it instead",
-			api.ErrNotRewindable, bytes>>20, most>>20)
-	}
-	if events := max(2*most/rewoundEventBytes, minRewoundEvents); rec.Events > events {
-		return fmt.Errorf("%w: its history has %d events, and the node has memory for %d; give the nodes more memory, or restart it instead",
-			api.ErrNotRewindable, rec.Events, events)
-	}
-	return nil
-}
-
-// A rewind needs about rewoundEventBytes of memory for each event. Any node takes minRewoundEvents.
-const (
-	rewoundEventBytes = 1000
-	minRewoundEvents  = 100_000
-)
-
-// rewindBytes returns about how much memory a rewind needs, without the payloads that it makes whole.
-func rewindBytes(rec *partition.Record) int64 {
-	return rec.Bytes + rec.StoredBytes + rec.Events*rewoundEventBytes
-}
-
-// rewindMemory counts what a rewind reads: the stored history, and the payloads that it makes whole.
-type rewindMemory struct {
-	partition.Reader
-	budget   *memory.Budget
-	held     int64
-	payloads int64
-}
-
-// takeForRewind counts the memory at once, because the loop cannot wait.
-func takeForRewind(b *memory.Budget, rows partition.Reader, bytes int64) *rewindMemory {
-	b.Replays.Add(bytes)
-	return &rewindMemory{Reader: rows, budget: b, held: bytes}
-}
-
-// Reserve implements [partition.Reserver].
-func (m *rewindMemory) Reserve(bytes int) (partition.Reader, error) {
-	m.payloads += int64(bytes)
-	if most := m.budget.Replays.Size() + m.budget.Executions; m.payloads > most {
-		return nil, fmt.Errorf("%w: the inputs and results that it needs again have more than the %d MiB for which the node has memory; give the nodes more memory, or restart it instead",
-			api.ErrNotRewindable, most>>20)
-	}
-	m.budget.Replays.Add(int64(bytes))
-	m.held += int64(bytes)
-	return m.Reader, nil
-}
-
-func (m *rewindMemory) give() { m.budget.Replays.Give(m.held) }
 
 // runOn begins again what an instance waits for, and lets its code run.
 func (ep *episodes) runOn(in *loadedInstance, fx partition.Effects) error {
@@ -239,7 +164,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 		}
 	}
 	in.record.WasUnclear = note.Unclear != ""
-	// A retry has replaced that run, unless this message has been here before, and has waited for the rewind.
+	// A retry has replaced that run, unless this message has been here before, and its leader failed before the rewind.
 	if run := in.record.StartedAs(); in.record.WasUnclear && run != note.Unclear && run != rewound.Start.ExecutionID {
 		in.record.FollowsUnclear = true
 	}

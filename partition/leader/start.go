@@ -127,7 +127,6 @@ func (r *startCommand) started() *history.ExecutionStarted {
 // create gives an instance a new execution, which replaces one that has ended. The caller must
 // give the instance the message with started next.
 func (is *instances) create(in *loadedInstance, started *history.ExecutionStarted) {
-	is.largeRewinds.abandon(in.addr) // or the new run would find its pages
 	if in.record != nil {
 		in.replaced = in.record
 		in.tail = nil

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// A change of an ended instance may have too many rows for one entry. It is made on a [Recording]. Its new rows of
+// A change of an instance may have too many rows for one entry. It is made on a [Recording]. Its new rows of
 // [TableKept] and [TableInbox] are then staged: written ahead, page by page. Each page begins with a marker in the unfinished
 // table that lists its keys, and the entry with the rest of the change deletes the markers. Until then, the rows do not count.
 
@@ -78,7 +78,7 @@ func (r *Recording) AddSize(key []byte, bytes int64) {
 
 // Staged has the writes of a [Recording] that are still to be made.
 type Staged struct {
-	// LastBytes is the size of what [Staged.Finish] writes in its own entry.
+	// LastBytes is the size of what [Staged.Write] puts into the last entry.
 	LastBytes int
 
 	a           Address
@@ -113,8 +113,8 @@ func (s *Staged) marker(page uint32) []byte {
 	return binary.BigEndian.AppendUint32(StagedPrefix(s.a), page)
 }
 
-// WritePage writes the next rows ahead. It returns false if none are left.
-func (s *Staged) WritePage(to Store) bool {
+// writePage writes the next rows ahead. It returns false if none are left.
+func (s *Staged) writePage(to Store) bool {
 	list, n, head := slices.Clone(EmptyValue), 0, len(Key(s.a, TableKept, 0))
 	for size := 0; n < len(s.ahead) && size < PieceBytes; n++ {
 		w := s.ahead[n]
@@ -133,8 +133,10 @@ func (s *Staged) WritePage(to Store) bool {
 	return true
 }
 
-// Finish makes the other writes, after the last page.
-func (s *Staged) Finish(to Store) {
+// Write writes all pages ahead, and then makes the other writes.
+func (s *Staged) Write(to Store) {
+	for s.writePage(to) {
+	}
 	for page := range s.pages {
 		to.Delete(s.marker(page))
 	}
