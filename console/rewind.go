@@ -76,10 +76,6 @@ func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) 
 	if err != nil {
 		p.Problem = sentence("could not check the other choices: " + err.Error())
 	}
-	if rewindways.SagaElsewhere(v.id(), p.Preview, ways) {
-		other := p.Undone[0].Instance
-		p.offer("Open the run with the saga", v.Of(other), fmt.Sprintf("The saga belongs to “%s”. Wait for its end, and consider rewinding that run instead.", other))
-	}
 	for _, w := range ways {
 		if w.Plan == nil && w.Change.Undone == change.Undone && w.Change.Guard.WithParents == change.Guard.WithParents { // it only adds a decision, which the table offers
 			continue

@@ -17,7 +17,7 @@ const (
 	ObjectionUndone Objection = "undone"
 	// ObjectionDecision says that a step or a message needs a [Decision]. Its line in the plan has the choices.
 	ObjectionDecision Objection = "decision"
-	// ObjectionParent refuses the rewind of a child alone, because a run above it has used its outcome. [Guard].WithParents
+	// ObjectionParent refuses the rewind of a child alone, because its parent has got its outcome. [Guard].WithParents
 	// overcomes it, and [RunAgain] for the name of the child's orchestrator overrules it.
 	ObjectionParent Objection = "parent"
 	// ObjectionFrom says that [Guard].From names no single step, or is missing.

@@ -42,7 +42,7 @@ func TestRefusalHasThePlanOfTheTree(t *testing.T) {
 		}, "ship")
 		w.fails(kioskOuter, "pay -pay")
 		w.plans("order", nil, "kiosk.order rewound, kiosk.do undone, kiosk.child rewound, kiosk.undo undo-forgotten, kiosk.do same-key", history.ObjectionUndone)
-		w.plans("ship", nil, "kiosk.do same-key, kiosk.child overtaken", history.ObjectionUndone, history.ObjectionParent)
+		w.plans("ship", nil, "kiosk.do same-key, kiosk.child overtaken", history.ObjectionParent)
 		if _, err := w.Client().Purge(t.Context(), "ship"); err != nil {
 			t.Fatal(err)
 		}

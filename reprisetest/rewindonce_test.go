@@ -72,14 +72,18 @@ func TestChildAloneDoesNotShipWhatWasRefunded(t *testing.T) {
 		}
 		w.fails(kioskOrder, "pay")
 		w.breaks()
-		if n, err := sumRewinds(t.Context(), w.Client(), client.Filter{}, client.Change{Action: history.Rewind}); err != nil || n.Checked != 3 || n.Undone != 2 || n.Refused != 2 || n.NeedRepeats != 0 {
+		if n, err := sumRewinds(t.Context(), w.Client(), client.Filter{}, client.Change{Action: history.Rewind}); err != nil || n.Checked != 3 || n.Undone != 1 || n.Objections[history.ObjectionParent] != 2 || n.NeedRepeats != 0 {
 			t.Errorf("dry run: %+v, %v", n, err)
 		}
-		w.ends("back", rewind("back", ""), history.Completed, "-pay")
+		w.refused(rewind("back", ""), `a part of "order"`)
+		finish := decide(history.RunAgain, kioskBack.Name())
+		finish.Undone = history.KeepUndone
+		w.ends("back", w.Client().RewindWith(t.Context(), "back", finish), history.Completed, "-pay")
 		w.refused(rewind("ship", ""), `a part of "order"`)
 		w.refused(rewind("ship", history.RedoUndone), `a part of "order"`)
 		w.refused(rewind("ship", history.KeepUndone), "--run-again kiosk.child")
 		alone := decide(history.RunAgain, kioskChild.Name())
+		w.refused(w.Client().RewindWith(t.Context(), "ship", alone), "a saga above it")
 		alone.Undone = history.KeepUndone
 		w.ends("ship", w.Client().RewindWith(t.Context(), "ship", alone), history.Completed, "ship")
 	})

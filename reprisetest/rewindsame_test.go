@@ -78,10 +78,9 @@ func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
 }
 
 func TestChildAloneNeedsASettledParent(t *testing.T) {
-	for name, refusal := range map[string]string{
-		"purged": "history is gone", "continued": "history is gone", "waits": "may still undo",
-		"purged without saga": "", "continued without saga": "", "waits without saga": "",
-		"purged with OnFailure": "history is gone", "continued with OnFailure": "history is gone",
+	for _, name := range []string{
+		"purged", "continued", "waits", "purged without saga", "continued without saga", "waits without saga",
+		"purged with OnFailure", "continued with OnFailure",
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -124,12 +123,8 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 				w.breaks()
 				w.refused(c.Rewind(ctx, "ship", ""), `a part of "order"`)
 				alone := decide(history.RunAgain, kioskChild.Name())
-				plan, err := c.Preview(ctx, "ship", client.Change{Action: history.Rewind, Guard: alone.Guard})
-				if warns := strings.Contains(fmt.Sprint(plan.Consequences), "Check that first"); err != nil || warns != (plain && name != "waits") {
-					t.Errorf("the dry run says %q, %v", plan.Consequences, err)
-				}
-				if err = c.RewindWith(ctx, "ship", alone); refusal != "" {
-					w.refused(err, refusal)
+				if err = c.RewindWith(ctx, "ship", alone); !plain {
+					w.refused(err, "a saga above it")
 					alone.Undone = history.KeepUndone
 					err = c.RewindWith(ctx, "ship", alone)
 				}
@@ -253,7 +248,7 @@ func TestGrandchildRemembersTheSaga(t *testing.T) {
 		if _, err := c.Purge(t.Context(), "step"); err != nil {
 			t.Fatal(failed, err)
 		}
-		if err := c.Rewind(t.Context(), "ship", ""); err == nil || !strings.Contains(err.Error(), "history is gone") {
+		if err := c.RewindWith(t.Context(), "ship", decide(history.RunAgain, kioskChild.Name())); err == nil || !strings.Contains(err.Error(), "a saga above it") {
 			t.Errorf("got %v, want a refusal", err)
 		}
 	})
@@ -347,7 +342,7 @@ func TestSagaReachesAllEarlyChildren(t *testing.T) {
 					}
 				}
 				for i := range children {
-					w.refused(c.Rewind(ctx, ship(i), ""), "history is gone")
+					w.refused(c.RewindWith(ctx, ship(i), decide(history.RunAgain, kioskChild.Name())), "a saga above it")
 				}
 			})
 		})

@@ -151,7 +151,7 @@ func TestChildOfAScheduledRunIsNotRewoundAlone(t *testing.T) {
 			t.Errorf("%+v, %v", dry, err)
 		}
 		p.at(4, 5)
-		if err := errors.Join(c.Schedules().Delete(ctx, "pay"), c.Rewind(ctx, child, "")); err != nil {
+		if err := errors.Join(c.Schedules().Delete(ctx, "pay"), c.RewindWith(ctx, child, decide(history.RunAgain, payslips.Name()))); err != nil {
 			t.Errorf("without the schedule: %v", err)
 		}
 	})

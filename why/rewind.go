@@ -74,17 +74,10 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	if err != nil {
 		return err
 	}
-	if rewindways.SagaElsewhere(a.id, p, ways) {
-		owner := advisor{a.hub, p.Undone[0].Instance}
-		answer.Advice = append(answer.Advice, Advice{fmt.Sprintf("That saga is in %s. See whether its rewind can redo the steps", owner.id), owner.about("why")})
-	} else if above := rewindways.Above(p.Plan); above != nil {
+	if above := rewindways.Above(p.Plan); above != nil {
 		answer.Advice = append(answer.Advice, Advice{rewindways.AboveText(above), advisor{a.hub, above.Instance}.about("why")})
 	}
-	cleanups, err := a.cleanupsBelow(f, p.Plan)
-	if err != nil {
-		return err
-	}
-	answer.Advice = append(answer.Advice, cleanups...)
+	answer.Advice = append(answer.Advice, a.cleanupsBelow(p.Plan)...)
 	if len(ways) == 0 {
 		answer.Advice = append(answer.Advice, a.withoutRewind(p.Plan))
 		return nil
@@ -130,33 +123,21 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	return nil
 }
 
-// maxChildPlans is for how many rewound children an answer reads the plan.
+// maxChildPlans bounds the children that an answer looks at.
 const maxChildPlans = 5
 
-// cleanupsBelow advises the rewinds of children that finish a failed cleanup, if that of p would forget a cancellation.
-func (a advisor) cleanupsBelow(f Facts, p *history.Plan) (all []Advice, _ error) {
+// cleanupsBelow points to the children with a failed cleanup, if the rewind of p would forget a cancellation.
+func (a advisor) cleanupsBelow(p *history.Plan) (all []Advice) {
 	if !p.Uncancels || !p.Has(history.ObjectionRepeats) {
-		return nil, nil
+		return nil
 	}
-	var read []history.InstanceID
 	for _, s := range p.Steps {
-		undoFailed := s.Reason == history.ReasonUndoForgotten && s.Before != history.WasCompleted
-		if !undoFailed || s.Instance == a.id || slices.Contains(read, s.Instance) || len(read) == maxChildPlans {
-			continue
-		}
-		read = append(read, s.Instance)
-		alone, err := f.Preview(s.Instance, history.Change{Action: history.Rewind})
-		if err != nil {
-			return nil, err
-		}
-		if !rewindways.Refused(alone) && alone.Plan != nil && slices.ContainsFunc(alone.Plan.Steps, func(o history.PlannedStep) bool {
-			return o.Instance == s.Instance && o.Number == s.Number && o.Fate == history.FateRun
-		}) {
-			text := fmt.Sprintf("To finish only the cleanup, repair the cause and rewind its sub-orchestration %s. That runs the undo %q again", s.Instance, s.Name)
-			all = append(all, Advice{text, advisor{a.hub, s.Instance}.about("rewind")})
+		if s.Reason == history.ReasonUndoForgotten && s.Before != history.WasCompleted && s.Instance != a.id && len(all) < maxChildPlans {
+			text := fmt.Sprintf("To finish only the cleanup, see what its sub-orchestration %s needs to run the undo %q again", s.Instance, s.Name)
+			all = append(all, Advice{text, advisor{a.hub, s.Instance}.about("why")})
 		}
 	}
-	return all, nil
+	return all
 }
 
 // childThatFailsAgain returns a child that cannot be rewound, or only to its own error or an expired time limit; or "".

@@ -52,13 +52,6 @@ func Above(p *history.Plan) *history.PlannedStep {
 	return &p.Steps[i]
 }
 
-// SagaElsewhere reports whether the rewind of a run is refused for steps that another run has undone, and none of its
-// ways redoes them.
-func SagaElsewhere(id history.InstanceID, p history.Preview, ways []Way) bool {
-	redoes := func(w Way) bool { return w.Change.Undone.Choice() == history.RedoUndone }
-	return len(p.Undone) > 0 && p.Undone[0].Instance != id && p.Plan.Has(history.ObjectionUndone) && !slices.ContainsFunc(ways, redoes)
-}
-
 // KeptFailed returns the children that stay failed in the plan of a rewind. p may be nil.
 func KeptFailed(p *history.Plan) (ids []history.InstanceID) {
 	if p == nil || !p.Guarded {

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/partition"
 )
 
 // Rewind lets an instance run on from before its failure, or from another step. It returns when that is
@@ -86,123 +85,8 @@ func (rp *Repairs) planRewind(ctx context.Context, job *preview.InJob, ref api.I
 // rewindSource returns what the plan of a rewind reads from other partitions.
 func (rp *Repairs) rewindSource(job *preview.InJob) preview.Source {
 	return preview.Source{
-		Forecast: rp.forecast, Notes: rp.replaySagaNotes, UndoneAbove: rp.undoneByAncestors, WentOnAbove: rp.ancestorThatContinued,
+		Forecast: rp.forecast, Notes: rp.replaySagaNotes,
 		Displacement: rp.queueRefusal, HasSaga: rp.hasSaga, Schedules: rp.flow.ScheduledRuns(), Status: rp.runs.Status, Job: job,
-	}
-}
-
-// undoneByAncestors implements [preview.Source].UndoneAbove.
-func (rp *Repairs) undoneByAncestors(ctx context.Context, child api.Instance) (_ []history.UndoneStep, clause string, _ error) {
-	const (
-		rewindIt = "; rewind that orchestration, or restore the effects by hand and use --undone keep"
-		gone     = "whose history is gone, so a saga may have undone steps; check the effects by hand and use --undone keep"
-	)
-	for range history.MaxDepth {
-		if child.Parent == nil || child.Parent.Instance.IsEntity() {
-			break
-		}
-		ref := api.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}
-		parent, err := rp.runs.Status(ctx, api.StatusRequest{Instance: ref})
-		unknown := []history.UndoneStep{{Instance: ref.ID, Step: preview.UnknownSteps}}
-		if errors.Is(err, api.ErrNotFound) {
-			if !child.BelowSaga {
-				return nil, gone, nil
-			}
-			return unknown, gone, nil
-		}
-		saga := &partition.ParentSaga{Child: child.Ref.ID}
-		if err == nil && !parent.OnWorker {
-			err = rp.readEpisodes(ctx, ref, saga.Add)
-		}
-		known := true
-		if err == nil && mayHaveUndone(parent.Status) && saga.MayLackNotes() {
-			saga = &partition.ParentSaga{Child: child.Ref.ID}
-			if saga.Notes, known, err = rp.replaySagaNotes(ctx, ref); err == nil {
-				err = rp.readEpisodes(ctx, ref, saga.Add)
-			}
-		}
-		switch undone := saga.Undone(ref.ID); {
-		case errors.Is(err, api.ErrNotFound):
-			continue // it was rewound or purged meanwhile
-		case err != nil:
-			return nil, "", fmt.Errorf("read its parent %q: %w", ref.ID, err)
-		case saga.IsUndo():
-			return nil, "", nil
-		case len(undone) > 0:
-			return undone, "whose saga has undone " + history.UndoneText(undone) + rewindIt, nil
-		case !known:
-			return unknown, "whose saga has undone " + preview.UnknownSteps + rewindIt, nil
-		case (child.BelowSaga || parent.BelowSaga) && !parent.OnWorker && !saga.KnowsChild():
-			return unknown, gone, nil
-		case !parent.Status.Ended() && saga.MayUndo() && child.Status != history.Completed:
-			return unknown, "whose saga may still undo steps; wait for its end, or use --undone keep", nil
-		}
-		if child = parent; !parent.OnWorker && !saga.KnowsChild() {
-			clause = gone
-		}
-	}
-	return nil, clause, nil
-}
-
-// ancestorThatContinued implements [preview.Source].WentOnAbove. A parent that has completed may have passed the failure on, too.
-func (rp *Repairs) ancestorThatContinued(ctx context.Context, child api.Instance) (_ history.InstanceID, clause string, _ error) {
-	for depth := range history.MaxDepth {
-		if child.Parent == nil || child.Parent.Instance.IsEntity() {
-			break
-		}
-		ref, saga := api.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}, &partition.ParentSaga{Child: child.Ref.ID}
-		parent, err := rp.runs.Status(ctx, api.StatusRequest{Instance: ref})
-		if err == nil {
-			err = rp.readEpisodes(ctx, ref, saga.Add)
-		}
-		switch {
-		case depth == 0 && child.Status == history.Completed:
-			return ref.ID, "which has used its result", nil
-		case errors.Is(err, api.ErrNotFound):
-			return ref.ID, "whose history is gone", nil
-		case err != nil:
-			return "", "", fmt.Errorf("read its parent %q: %w", ref.ID, err)
-		case saga.IsUndo():
-			return "", "", nil
-		case !parent.Status.Ended():
-			return ref.ID, "which has not ended", nil
-		case saga.MayHaveReplaced():
-			return ref.ID, "which has gone on without it", nil
-		}
-		if takesTurns, err := rp.flow.ScheduledRuns().TakesTurns(ctx, parent); err != nil {
-			return "", "", fmt.Errorf("read the schedule of its parent %q: %w", ref.ID, err)
-		} else if takesTurns {
-			return ref.ID, "whose schedule goes on without it", nil
-		}
-		child = parent
-	}
-	return "", "", nil
-}
-
-// mayHaveUndone reports whether a status is one with which sagas end after their undo steps.
-func mayHaveUndone(s history.Status) bool { return s == history.Failed || s == history.Canceled }
-
-// readEpisodes calls add with each episode of a history.
-func (rp *Repairs) readEpisodes(ctx context.Context, ref api.InstanceRef, add func([]history.Event) error) error {
-	var read historyMemory
-	defer read.release()
-	for next := (api.HistoryRequest{Instance: ref}); ; {
-		page, err := rp.runs.History(ctx, next)
-		if err != nil {
-			return err
-		}
-		for _, episode := range byEpisode(page.Events) {
-			if err := add(episode); err != nil {
-				return err
-			}
-		}
-		if page.NextEpisode == 0 {
-			return nil
-		}
-		if err := read.reserve(ctx, rp.memory.Replays); err != nil {
-			return err
-		}
-		next.Execution, next.FromEpisode = page.Execution, page.NextEpisode
 	}
 }
 

@@ -130,17 +130,6 @@ func (w *Plan) RefuseOvertaken() error {
 		names, keep, shell.Join(names[:1])))
 }
 
-// ActedAfter reports whether a step that may have replaced a decision may have acted.
-func (p *Past) ActedAfter(d *Decision) bool {
-	var later followers
-	for _, other := range p.Decisions {
-		if other.ID > d.ID && other.MayHaveActed() {
-			later.add(itemsOf(other))
-		}
-	}
-	return later.overtake(itemsOf(d))
-}
-
 // Held is a step that the code has asked for after the rewind, and that has not begun.
 type Held struct {
 	*Mark

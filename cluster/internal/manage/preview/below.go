@@ -103,7 +103,8 @@ func (s *search) start(ctx context.Context, f api.Forecast) (api.ForecastRequest
 
 // readLine reads the runs above one, if they matter.
 func (s *search) readLine(ctx context.Context, in api.Instance) error {
-	for s.line = append(s.line, in); (s.guard.WithParents || s.from.Job != nil) && len(s.line) <= history.MaxDepth; s.line = append(s.line, in) {
+	matter := s.guard.WithParents || s.from.Job != nil || s.guard.Has(history.RunAgain, in.Name)
+	for s.line = append(s.line, in); matter && len(s.line) <= history.MaxDepth; s.line = append(s.line, in) {
 		if in.Parent == nil || in.Parent.Instance.IsEntity() {
 			break
 		}

@@ -31,11 +31,6 @@ type Source struct {
 	Job *InJob
 	// Notes returns those that a history lacks. known is false if nobody can tell.
 	Notes func(context.Context, api.InstanceRef) (notes history.Notes, known bool, err error)
-	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
-	// clause follows the name of that parent in the refusal. Without steps, it says that a parent's history is gone.
-	UndoneAbove func(context.Context, api.Instance) (steps []history.UndoneStep, clause string, err error)
-	// WentOnAbove returns the nearest orchestration above an ended child that has its result, or may replace it; or "".
-	WentOnAbove func(context.Context, api.Instance) (above history.InstanceID, clause string, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, api.Instance, history.QueueAge) (string, error)
 	// HasSaga reports whether the code of an instance has registered an undo, or nobody can tell.
@@ -149,7 +144,7 @@ type rewoundTree struct {
 	events    int64                  // that were read
 	read      int                    // of sum.Children
 	lastPoint int                    // so many of them must be read, because the last one has a point
-	unchecked bool                   // a history lacks notes, and no code can replay it; or that of a parent is gone
+	unchecked bool                   // a history lacks notes, and no code can replay it
 	// These count children by what happens to them.
 	running, purged, refused, reopened int
 	firstRefusal                       string
@@ -213,20 +208,8 @@ func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f ap
 	if displaced != "" {
 		t.out.Undone = nil // no choice helps
 		t.refuse(displaced, history.ObjectionDisplaced)
-	} else if f.Instance.Parent != nil && f.Instance.Status.Ended() && t.choice.Choice() != history.KeepUndone {
-		above, clause, err := t.from.UndoneAbove(ctx, f.Instance)
-		if err != nil {
-			return err
-		}
-		if len(above) > 0 {
-			t.out.Undone = above
-			t.refuse(fmt.Sprintf("it is a part of %q, %s", above[0].Instance, clause), history.ObjectionUndone)
-		}
-		t.unchecked = t.unchecked || clause != ""
 	}
-	if err := t.guardAlone(ctx, f.Instance); err != nil {
-		return err
-	}
+	t.guardAlone(f.Instance)
 	if err := t.askSchedule(ctx, f.Instance); err != nil {
 		return err
 	}
@@ -272,31 +255,34 @@ func (t *rewoundTree) askSchedule(ctx context.Context, in api.Instance) (err err
 	return err
 }
 
-// guardAlone refuses the rewind of a child whose result was used, or that may have been replaced. Its own guard cannot see that.
-// The plan then has the child as a step of the orchestration above; see rewindways.Above.
-func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) error {
-	if in.Parent == nil || !in.Status.Ended() {
-		return nil
+// guardAlone refuses the rewind of a child whose parent has got its outcome, until the operator decides for it. Its own
+// guard cannot see what the runs above have done since. The plan then has the child as a step of its parent; see
+// rewindways.Above.
+func (t *rewoundTree) guardAlone(in api.Instance) {
+	if in.Parent == nil || in.Parent.Instance.IsEntity() || !in.Status.Ended() {
+		return
 	}
-	above, clause, err := t.from.WentOnAbove(ctx, in)
-	if above == "" {
-		return err
-	}
+	parent := in.Parent.Instance
 	if t.guard.Has(history.RunAgain, in.Name) {
 		t.plan.Unused = slices.DeleteFunc(t.plan.Unused, func(d history.Decision) bool { return d.Choice == history.RunAgain && d.Step == in.Name })
-		return nil
+		belowSaga := func(in api.Instance) bool { return in.BelowSaga } // a run stands in for children that it could not tell
+		if slices.ContainsFunc(t.line, belowSaga) && t.choice.Choice() != history.KeepUndone {
+			t.out.Undone = []history.UndoneStep{{Instance: parent, Step: UnknownSteps}}
+			t.refuse(fmt.Sprintf("it is a part of %q, and a saga above it may have undone steps, or still may; "+
+				"check that their effects are in force; then use --undone keep", parent), history.ObjectionUndone)
+		}
+		return
 	}
-	before, condition := history.WasFailed, "nothing replaces this one"
+	before, used, condition := history.WasFailed, "may have handled its failure", "nothing replaces this one, and nothing was refunded"
 	if in.Status == history.Completed {
-		before, condition = history.WasCompleted, "that one may keep the old result"
+		before, used, condition = history.WasCompleted, "has used its result", "that one may keep the old result"
 	}
 	t.plan.Steps = append(t.plan.Steps, history.PlannedStep{
-		Instance: above, Number: history.NoID, Kind: history.StepChild, Name: in.Name, Target: in.Ref.ID,
+		Instance: parent, Number: history.NoID, Kind: history.StepChild, Name: in.Name, Target: in.Ref.ID,
 		Before: before, Fate: history.FateDecide, Reason: history.ReasonOvertaken,
 	})
-	t.refuse(fmt.Sprintf("it is a part of %q, %s; look at that orchestration first; to rewind that one with it, add --with-parents; only if %s, add --run-again %s",
-		above, clause, condition, shell.Join([]string{in.Name})), history.ObjectionParent)
-	return nil
+	t.refuse(fmt.Sprintf("it is a part of %q, which %s; look at that orchestration first; to rewind that one with it, add --with-parents; only if %s, add --run-again %s",
+		parent, used, condition, shell.Join([]string{in.Name})), history.ObjectionParent)
 }
 
 func (t *rewoundTree) displacement(ctx context.Context, f api.Forecast) (string, error) {

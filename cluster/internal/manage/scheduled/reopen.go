@@ -81,19 +81,6 @@ func (rs Runs) check(ctx context.Context, in api.Instance, as history.InstanceID
 	return r, nil
 }
 
-// TakesTurns reports whether an instance is a run of a schedule whose runs must not overlap.
-func (rs Runs) TakesTurns(ctx context.Context, in api.Instance) (bool, error) {
-	name, ok := scheduleOf(in)
-	if !ok {
-		return false, nil
-	}
-	s, err := rs.Read(ctx, in.Ref.Hub, name)
-	if errors.Is(err, api.ErrNotFound) {
-		return false, nil
-	}
-	return err == nil && s.Spec.Overlap != schedule.Allow, err
-}
-
 func scheduleOf(in api.Instance) (string, bool) {
 	if in.Parent == nil {
 		return "", false
