@@ -85,10 +85,12 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 	switch r.Change.Action {
 	case history.Rewind, history.Restart, history.Fork:
 		plans, err := bulkrewind.Count(ctx, matching, func(ctx context.Context, id history.InstanceID) (history.Preview, []history.InstanceID, error) {
-			if rp.layouts.Freeze().Stage != freeze.Thawed {
-				return history.Preview{Refusal: preview.Sentences(api.ErrFrozen.Error())}, nil, nil
+			ref := api.InstanceRef{Hub: r.Hub, ID: id}
+			if r.Change.Action != history.Rewind || rp.layouts.Freeze().Stage != freeze.Thawed { // no other run is reached then
+				one, err := rp.Preview(ctx, ref, r.Change)
+				return one, nil, err
 			}
-			plan, err := rp.planRewind(ctx, rp.inJob(r.ID, r.Hub, r.Change, &r.Filter), api.InstanceRef{Hub: r.Hub, ID: id}, r.Change.Undone, r.Change.Guard)
+			plan, err := rp.planRewind(ctx, rp.inJob(r.ID, r.Hub, r.Change, &r.Filter), ref, r.Change.Undone, r.Change.Guard)
 			return plan.Preview, append(plan.Reached, plan.Covered...), err
 		}, r.Change.Guard, maxPlans)
 		if err != nil {
