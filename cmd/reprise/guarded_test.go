@@ -305,5 +305,5 @@ func TestBulkRewindLeavesAReplacedChildFailed(t *testing.T) {
 func TestPlanOfALoop(t *testing.T) {
 	s := newOutage(t)
 	s.fail("loop1")
-	s.says(cli.ExitOK, "rewind loop1 --dry-run", "… 6 more", "give its number")
+	s.says(cli.ExitRefused, "rewind loop1 --dry-run", "… 6 more", "give its number")
 }

@@ -169,7 +169,7 @@ func TestOddTexts(t *testing.T) {
 		}
 		var ofInstances []command
 		for _, id := range []string{"fails" + oddName, "panics" + oddName, "retries" + oddName, "waits" + oddName, "rests" + oddName, "text", "binary", "deep", "deeper", "deepest"} {
-			for _, line := range []string{"status", "why", "history", "history --from 1", "timeline", "restart --dry-run --new-id"} {
+			for _, line := range []string{"status", "why", "history", "history --from 1", "timeline", "restart --dry-run --new-id --allow-repeats"} {
 				ofInstances = append(ofInstances, command{cli.ExitOK, append(strings.Fields(line), id)})
 			}
 		}

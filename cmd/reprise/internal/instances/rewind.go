@@ -121,7 +121,10 @@ func (r *rewind) checkFlags(cmd *cobra.Command, args []string) error {
 	case len(args) == 0 && (hasID || hasEvent):
 		return cli.Usage("--id and --event are for one instance; with filters, restart takes --new-id, and fork takes --from")
 	case r.change.Action == history.Fork && (hasEvent == r.change.HasPoint() || hasEvent && r.event < 1):
-		return cli.Usage(`want either --from STEP or --event N, from 1; "reprise history" shows the steps, and the position of each event`)
+		if len(args) == 0 {
+			return cli.Usage("want --from STEP")
+		}
+		return cli.Usage(`want either --from STEP or --event N, from 1; "%s" shows the steps, and the position of each event`, r.p.Hint(r.c, "history", args[0]))
 	case hasEvent:
 		r.change.Guard.From, r.change.Guard.Pick = strconv.Itoa(r.event), history.PickEvent
 	}
@@ -133,19 +136,17 @@ func (r *rewind) checkFlags(cmd *cobra.Command, args []string) error {
 
 // guardFlags adds the flags for a point and for decisions. The result reads them.
 func guardFlags(cmd *cobra.Command, names []string) func() (*history.Guard, error) {
-	given := make(map[string][]string)
+	given, withParents := make(map[string]*[]string), false
 	for _, name := range names {
-		add := cmd.Flags().Func
-		if name == rewindways.WithParents {
-			add = cmd.Flags().BoolFunc
+		if help := choiceHelp[history.Choice(name)]; name == rewindways.WithParents {
+			cmd.Flags().BoolVar(&withParents, name, false, help)
+		} else {
+			given[name] = cmd.Flags().StringArray(name, nil, help)
 		}
-		add(name, choiceHelp[history.Choice(name)], func(value string) error {
-			given[name] = append(given[name], value)
-			return nil
-		})
 	}
 	return func() (*history.Guard, error) {
-		return rewindways.ReadGuard(func(name string) []string { return given[name] }, "--")
+		given[rewindways.WithParents] = &[]string{strconv.FormatBool(withParents)}
+		return rewindways.ReadGuard(func(name string) []string { return *cmp.Or(given[name], new([]string)) }, "--")
 	}
 }
 
