@@ -150,7 +150,7 @@ func TestRewindMindsThePurgedChildOfATerminatedRun(t *testing.T) {
 		if _, err := w.Client().Purge(t.Context(), "child"); err != nil {
 			t.Fatal(err)
 		}
-		w.refused(w.rewind(""), `"child" does not exist`)
+		w.refused(w.decide(history.RunAgain, waits.Name()), `"child" does not exist`)
 	})
 }
 
