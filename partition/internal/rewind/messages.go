@@ -21,7 +21,7 @@ type Message struct {
 // messagesAfter calls fn with the events and updates of the history that came after a step had begun.
 //
 // After an earlier rewind, a message may come before the code has claimed the step that it has followed. It counts
-// if the step has got an older outcome, if nobody can tell, and if it needed a decision the last time.
+// if the step has got an older outcome, if nobody can tell, and if it is from before that rewind and needed a decision there.
 func (p *Past) messagesAfter(s step, fn func(row int64, e history.Event)) {
 	var since, rewound time.Time
 	if outcome := s.last().Outcome; outcome != nil {
@@ -38,7 +38,7 @@ func (p *Past) messagesAfter(s step, fn func(row int64, e history.Event)) {
 			}
 			u, ok := history.UntakenOf(e)
 			afterRewind := ok && int64(row) >= p.forkedIn && !rewound.IsZero()
-			if ok && int64(row) > s.first().Row || afterRewind && (!e.Time.Before(since) || choiceFor(u, decided) != "") {
+			if ok && int64(row) > s.first().Row || afterRewind && (!e.Time.Before(since) || !e.Time.After(rewound) && choiceFor(u, decided) != "") {
 				fn(int64(row), e)
 			}
 		}
