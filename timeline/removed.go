@@ -54,7 +54,9 @@ func (b *Builder) addRewind(e history.Event, body *history.ExecutionRewound) {
 	b.markRefused(note.RefusedUpdates)
 	for task, s := range b.open {
 		s.rewound = e.Time
-		s.rewind(task, body)
+		if s.rewind(task, body); body.Fork != "" && (s.kind == Activity || s.kind == Child) { // the fork starts it anew
+			s.begin = e.Time
+		}
 	}
 	r := &b.rewinds
 	if r.last, r.repeats = e.Time, note.Undone.Choice() == history.RedoUndone; r.byTrait == nil {

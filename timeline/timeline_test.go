@@ -124,14 +124,14 @@ activity t done | 0-4 running#1
 event go open | 0-10 waiting`)
 }
 
-// The time before a fork or a rewind is not time in a queue, and the child of a fork is another instance.
+// A fork starts the open steps anew, and its child is another instance.
 func TestFork(t *testing.T) {
 	p := started().decide(&history.TaskScheduled{Name: "t"}, &history.SubOrchestrationInstanceCreated{Name: "c", Instance: "old"})
 	p.arrive(50, &history.ExecutionRewound{Fork: "f", Execution: "ff"})
 	p.arrive(52, &history.TaskCompleted{Attempts: []history.Attempt{{Number: 1, Took: time.Second}}})
 	checkRows(t, p.timeline(Query{}).Rows, `
-activity t done | 0-50 waiting | 50-51 queued#1 | 51-52 running#1
-child c `+string(history.ChildInstance("ff", 1))+` open | 0-52 running`)
+activity t done | 50-51 queued#1 | 51-52 running#1
+child c `+string(history.ChildInstance("ff", 1))+` open | 50-52 running`)
 }
 
 // long has activities in batches, with names that take turns. Activity 7 of each thousand fails.
