@@ -34,7 +34,7 @@ type Link struct {
 // Advice is something that a person can do.
 type Advice struct {
 	Text string `json:"text"`
-	// Command has the words of a command that does it, if there is one. The values EVENT, JSON and N are for the
+	// Command has the words of a command that does it, if there is one. The values EVENT, JSON, STEP and N are for the
 	// person to fill in.
 	Command []string `json:"command,omitempty"`
 }

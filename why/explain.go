@@ -85,6 +85,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 			a.Sentences = slices.Concat(a.Sentences, aboutReleases(id, first), aboutChecks(id, first), aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken), aboutReplaced(id, first.Untaken), aboutDropped(hub, id, first))
 			a.Advice = append(a.Advice, slices.Concat(advisor{hub, id}.onChecks(first), advisor{hub, id}.onUnread(first))...)
 			a.noteChecksBelow(hub, first)
+			a.Advice = append(a.Advice, advisor{hub, id}.onCompleted(first)...)
 			return a, nil
 		}
 		w := walk{look: look, seen: map[history.InstanceID]Facts{id: first}}

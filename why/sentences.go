@@ -32,6 +32,15 @@ func atRest(a advisor, f Facts) Answer {
 	return Answer{Sentences: []string{ended}}
 }
 
+// onCompleted is the advice for a run whose result may be wrong.
+func (a advisor) onCompleted(f Facts) []Advice {
+	if f.Status != history.Completed || a.id.IsEntity() {
+		return nil
+	}
+	return []Advice{{"If its result is wrong, deploy a fix, and rewind it to the step that was wrong. See first what would run",
+		a.command("rewind", []string{string(a.id)}, "--from", "STEP", "--dry-run")}}
+}
+
 // aboutSkipped names the events and updates that an instance has skipped last. A valid one may have followed, so it
 // does not ask for one.
 func aboutSkipped(id history.InstanceID, all []history.Untaken) (sentences []string) {
