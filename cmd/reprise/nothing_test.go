@@ -29,6 +29,7 @@ func TestNothingFits(t *testing.T) {
 		"list --name ship --status failed": others,
 		"rewind --name ship --dry-run":     others,
 
+		"rewind --name ship --release v2 --dry-run":  others + "; the selection has only Failed\n",
 		"list --name ship --waits-for event:aproved": others + "; some wait for event:approved",
 		"list --name shiip -o json":                  "",
 		"count --name shiip -o json":                 "",

@@ -45,7 +45,7 @@ var Table = []Action{
 		Effect: "They end at once. Their code cannot clean up."},
 	{Name: "rewind", Statuses: []string{"Failed"}, Reason: true, Rewinds: true, Payloads: true,
 		Unfit:  ". Without a failure, a rewind needs the step from which it runs again.",
-		Effect: "They go back to their failure, or to the step that you name. Failed steps run again, and may have acted before."},
+		Effect: "They go back to their failure. Failed steps run again, and may have acted before."},
 	{Name: "restart", Statuses: ended, NewIDs: true, Rewinds: true, Payloads: true, Danger: true,
 		Unfit:  ". Restart it under a new ID, or terminate it first.",
 		Effect: "Each one runs again from its beginning, with new idempotency keys. Children count only if you select them by their parent."},

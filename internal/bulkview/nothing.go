@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -30,7 +31,9 @@ func NothingFits(ctx context.Context, c *client.Client, f client.Filter) string 
 				hint = nearest("; some wait for ", f.WaitsFor, causes)
 			}
 		}
-		if f.Release != "" {
+		if len(f.Status) > 0 && !slices.ContainsFunc(f.Status, func(s history.Status) bool { return all[s.String()] > 0 }) {
+			hint += "; the selection has only " + strings.ReplaceAll(strings.Trim(fmt.Sprint(f.Status), "[]"), " ", ", ")
+		} else if f.Release != "" {
 			hint += "; runs record a release only if its program gives it a name, as with worker.WithProgram"
 		}
 		return fmt.Sprintf("no orchestration fits; task hub %q has %s%s%s", c.TaskHubName(), CountsText(all), named, hint)

@@ -18,7 +18,7 @@ type Previewer func(context.Context, history.InstanceID) (_ history.Preview, cov
 // the rewinds.
 func Count(ctx context.Context, list iter.Seq2[*api.Instance, error], of Previewer, guard *history.Guard, limit int64) (api.RewindSummary, error) {
 	n := counter{previewOf: of, guard: guard, todo: make(map[history.InstanceID]history.InstanceID), planned: make(map[history.InstanceID]bool)}
-	n.kept = make(map[history.InstanceID]bool)
+	n.kept, n.searched = make(map[history.InstanceID]bool), make(map[history.InstanceID]bool)
 	var children []history.InstanceID // only they are held, because lists have them before their parents
 	for in, err := range list {
 		if err != nil {
@@ -50,6 +50,7 @@ type counter struct {
 	todo      map[history.InstanceID]history.InstanceID // with their parents
 	// planned has the runs that other plans cover, and kept those that accepted plans keep failed.
 	planned, kept map[history.InstanceID]bool
+	searched      map[history.InstanceID]bool // a plan above has looked for the point in them, and found none
 }
 
 // visit counts an instance after its parent, whose plan may include it.
@@ -61,6 +62,10 @@ func (n *counter) visit(ctx context.Context, id history.InstanceID) error {
 	delete(n.todo, id)
 	if err := n.visit(ctx, parent); err != nil {
 		return err
+	}
+	if n.searched[id] {
+		n.Missing++
+		return nil
 	}
 	if n.planned[id] {
 		n.WithParent++
@@ -83,7 +88,7 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 	}
 	n.add(id, p, n.guard)
 	for _, other := range covered {
-		n.planned[other] = true
+		n.planned[other], n.searched[other] = true, p.Plan != nil && p.Plan.Point == history.PointMissing
 	}
 	if p.Plan != nil && p.Plan.Guarded && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p) {
 		for _, child := range rewindways.KeptFailed(p.Plan) {

@@ -28,6 +28,8 @@ func Job(f JobFacts) []string {
 	s.ofFailures(f.Failures)
 	if f.Change.OnlyDecides(f.Filter) {
 		s.add("They do not go back again. They get your decisions, and their code is tried again.")
+	} else if f.Change.Action == history.Rewind && f.Change.HasPoint() {
+		s.add("They go back to the step that you have named. It runs again even if it has succeeded, and its first effect is not undone.")
 	} else {
 		s = append(s, actions.Of(f.Change.Action).Effect)
 	}
@@ -80,9 +82,9 @@ func (s *consequences) ofRewinds(f JobFacts) {
 	s.ofGuard(f.Change.Guard, n.Plan())
 	s.addIf(n.Missing > 0, "%d of them would be skipped, because they have no such step.", n.Missing)
 	s.addIf(n.Stops > 0, "%d of them have not ended, and would be stopped first. Their running steps count as unknown.", n.Stops)
-	s.addIf(n.WithParent > 0, "%d of them would be left to the rewinds of their parents. Check afterwards which are still failed.", n.WithParent)
+	s.addIf(n.WithParent > 0, "%d of them would be left to the rewinds of their parents. Check afterwards whether these have reached them.", n.WithParent)
 	s.addIf(n.Uncancels > 0, "%d of them would forget a cancellation, and do the rest of the work.", n.Uncancels)
-	s.addIf(n.MayPark > 0, "%d of them may need a decision.", n.MayPark)
+	s.addIf(n.MayPark > 0, "%d of them may need a decision later, if their code skips an old step or changes its input.", n.MayPark)
 	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
 		s.addIf(o != history.ObjectionUndone, "%d of them would be refused. %s", n.Objections[o], "For example, "+n.Examples[o])
 	}
