@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/bulkview"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // job is a row of the newest jobs.
@@ -27,6 +28,9 @@ func loadJobs(ctx context.Context, v *visit) (any, error) {
 
 func (j job) Selects() string { return describeFilter(j.Filter) }
 func (j job) Handled() int64  { return j.Done + j.Skipped + j.Failed }
+
+// Choices names the point and the decisions of a rewind.
+func (j job) Choices() string { return rewindways.Choices(j.Undone, j.Guard) }
 
 // Explained reports whether the plans cover all its failures.
 func (j job) Explained() bool { return int64(len(j.Plans)) == j.Failed }
@@ -55,13 +59,12 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		return nil, inputError{err}
 	}
 	selects := describeFilter(fitting)
+	// These bounds stay out of the links: one may lead to a change that takes other statuses.
 	if fitting.Created.To.IsZero() { // instances that begin from now on must not change the number
 		fitting.Created.To = v.form.opened
-		v.query.Set("created-before", iso(fitting.Created.To))
 	}
 	if !change.OnlyDecides(fitting) && !change.Fits(history.Running) && change.Fits(history.Failed) && fitting.Completed.To.IsZero() { // nor runs that end from now on
 		fitting.Completed.To = v.form.opened
-		v.query.Set("completed-before", iso(fitting.Completed.To))
 	}
 	job, err := client.Do(ctx, v.client, api.PreviewJob, api.JobPreviewParams{
 		JobParams: api.JobParams{Filter: fitting, Change: change, AnyNumber: true},

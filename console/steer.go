@@ -79,7 +79,13 @@ func planInstance(ctx context.Context, v *visit) (*plan, error) {
 	if in.Status.Ended() {   // it may run and end again, with other consequences
 		p.Seen = string(in.Execution)
 	}
-	p.do = func() (string, error) { return carryOut(ctx, v, change) }
+	p.do = func() (string, error) {
+		to, err := carryOut(ctx, v, change)
+		if p.Top != "" { // the child looks as before until that run calls it again
+			to = v.Of(p.Top)
+		}
+		return to, err
+	}
 	p.Preview, err = v.client.Preview(ctx, in.ID, change)
 	if err == nil && actions.Of(change.Action).Rewinds {
 		p.showRewind(ctx, v, change)
