@@ -78,7 +78,7 @@ func TestBulkRewindOfParentsAndChildren(t *testing.T) {
 			change := client.Change{Action: history.Rewind}
 			job := w.changesAll(client.Filter{Name: kioskOrder.Name()}, change, 0, 0, orders)
 			if p := job.Plans["order-0"]; len(job.Plans) != 10 || p == nil || len(p.Steps) != 1 || p.Steps[0].Reason != history.ReasonUndone ||
-				!strings.HasSuffix(job.Failures[0], `(objections: [undone], steps to decide: "kiosk.do")`) {
+				!p.Has(history.ObjectionUndone) || !strings.Contains(job.Failures[0], `"kiosk.do"`) {
 				t.Errorf("%d plans, the first %+v, with %q", len(job.Plans), p, job.Failures[0])
 			}
 			change.Undone, change.Guard = history.RedoUndone, &history.Guard{Decisions: []history.Decision{{Choice: history.Redo, Step: kioskDo.Name()}}}

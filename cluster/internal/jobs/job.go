@@ -64,13 +64,11 @@ func (p *Progress) add(q Progress) {
 }
 
 func (p *Progress) addFailure(id history.InstanceID, err error) {
-	text := fmt.Sprintf("%s: %v", id, err)
 	if refused, ok := errors.AsType[*preview.RefusedError](err); ok {
-		text += " (" + refused.Summary() + ")"
 		p.addPlan(id, &refused.Plan)
 	}
 	p.Failed++
-	p.Failures = append(p.Failures, text)
+	p.Failures = append(p.Failures, fmt.Sprintf("%s: %v", id, err))
 }
 
 // addPlan keeps the plans with the lowest IDs.

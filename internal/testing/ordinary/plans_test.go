@@ -68,11 +68,16 @@ func TestAFailedUndoIsNotShownAsDone(t *testing.T) {
 func TestWhyLeadsToTheChildWhoseCleanupFailed(t *testing.T) {
 	simulated(t, func(t *testing.T, r *registry) {
 		w, c := failedUndo(t, r)
-		advice := get(c.Why(t.Context(), "a"))(t).Advice
-		i := slices.IndexFunc(advice, func(a why.Advice) bool { return slices.Contains(a.Command, "rewind") })
-		expect(t, "the first rewind", advice[max(i, 0)].Command, "[reprise rewind b]")
+		for of, want := range map[id]string{"a": "[reprise why b]", "b": "[reprise rewind b --run-again part]"} {
+			advice := get(c.Why(t.Context(), of))(t).Advice
+			i := slices.IndexFunc(advice, func(a why.Advice) bool {
+				return slices.Contains(a.Command, "rewind") || slices.Equal(a.Command, []string{"reprise", "why", "b"})
+			})
+			expect(t, "the first way for "+string(of), advice[max(i, 0)].Command, want)
+		}
 		w.repaired.Store(true)
-		must(t, c.RewindWith(t.Context(), "b", client.RewindOptions{}))
+		alone := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: "part"}}}
+		must(t, c.RewindWith(t.Context(), "b", client.RewindOptions{Guard: alone}))
 		expect(t, "the child", get(c.Wait(t.Context(), "b"))(t).Status, "Canceled")
 		expect(t, "effects", w.effects.all(), "[pay:A refund:A]")
 	})

@@ -1,11 +1,6 @@
 package preview
 
-import (
-	"fmt"
-
-	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/stepnames"
-)
+import "github.com/reprise-run/reprise/history"
 
 // RefusedError is the refusal of a rewind, with a plan that is short enough for a job to keep.
 type RefusedError struct {
@@ -34,15 +29,3 @@ func Refused(err error, p *history.Plan) error {
 }
 
 func (e *RefusedError) Unwrap() error { return e.error }
-
-// Summary names the objections and the steps in one line.
-func (e *RefusedError) Summary() string {
-	var names stepnames.List
-	for _, s := range e.Plan.Steps {
-		names = names.With(s.Name)
-	}
-	if len(names) == 0 {
-		return fmt.Sprintf("objections: %s", e.Plan.Objections)
-	}
-	return fmt.Sprintf("objections: %s, steps to decide: %s", e.Plan.Objections, names)
-}
