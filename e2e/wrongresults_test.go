@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -22,6 +23,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/testing/testcluster"
+	"github.com/reprise-run/reprise/schedule"
 	"github.com/reprise-run/reprise/worker"
 )
 
@@ -37,6 +39,18 @@ var (
 	claimApproval = reprise.NewEvent[string]("approval") // has the summary that the approver has read
 )
 
+// auditModel has a schedule that allows no overlap. A job that rewinds one of its runs cannot end while another is open.
+var auditModel = reprise.NewOrchestrator[string, string](audit)
+
+const audit = "audit"
+
+func runAudit(o *reprise.Orchestration, claim string) (string, error) {
+	if summary, err := askModel.Call(o, claim); err != nil || summary == "wrong" {
+		return "", errors.Join(errors.New("the model has failed its audit"), err)
+	}
+	return claimApproval.Await(o)
+}
+
 func runClaimsWorker() {
 	c, err := client.Dial(strings.Fields(os.Getenv(workerNodes)))
 	if err != nil {
@@ -44,6 +58,7 @@ func runClaimsWorker() {
 	}
 	r := reprise.NewRegistry()
 	reprise.Bind(r, reviewClaim, runReview)
+	reprise.Bind(r, auditModel, runAudit)
 	for _, a := range []reprise.Activity[string, string]{fetchClaim, askModel, chargeFee, payClaim} {
 		reprise.Bind(r, a, callInsurer)
 	}
@@ -91,7 +106,7 @@ func callInsurer(ctx context.Context, claim string) (string, error) {
 
 // insurer is the ledger outside the cluster. It acts once for each key, and gives the release v2 wrong summaries.
 type insurer struct {
-	asksAnew chan struct{} // gets a value when v3 asks
+	asksAnew chan struct{} // gets a value when v3 asks about a claim
 
 	mu      sync.Mutex        // guards the fields below
 	answers map[string]string // by key
@@ -100,7 +115,7 @@ type insurer struct {
 
 func (in *insurer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	step, key, release := r.FormValue("step"), r.FormValue("key"), r.FormValue("release")
-	if step == askModel.Name() && release == "v3" {
+	if step == askModel.Name() && release == "v3" && r.FormValue("claim") != audit {
 		select {
 		case in.asksAnew <- struct{}{}:
 		default:
@@ -201,8 +216,27 @@ func (s *claimsStory) approve(ids []history.InstanceID, summary string) {
 	}
 }
 
+// failAudit creates the schedule of the audits, and returns when its first run has failed.
+func (s *claimsStory) failAudit() {
+	ctx, cancel := context.WithTimeout(s.t.Context(), limit)
+	defer cancel()
+	target, err := client.ScheduledStart(s.api, auditModel, audit)
+	s.must(err)
+	s.must(s.api.Schedules().Create(ctx, schedule.Spec{Name: audit, Every: schedule.Duration(1000 * 24 * time.Hour), Overlap: schedule.Skip, Target: target}))
+	id, err := s.api.Schedules().Trigger(ctx, audit)
+	s.must(err)
+	if in, err := s.api.Wait(ctx, id); in.Status != history.Failed {
+		s.t.Fatalf("the audit is %v, %v; want it to fail", in.Status, err)
+	}
+	eventually(s.t, "the schedule knows that its run has ended", func() bool {
+		v, err := s.api.Schedules().Get(ctx, audit)
+		s.must(err)
+		return len(v.Running) == 0
+	})
+}
+
 // killLeaderOfJob kills the node that leads the job, as soon as that has rewound a run.
-func (s *claimsStory) killLeaderOfJob(ctx context.Context) (job string, killed time.Time, _ error) {
+func (s *claimsStory) killLeaderOfJob(ctx context.Context) (job string, _ error) {
 	layout, err := s.api.Cluster(ctx)
 	for job == "" && err == nil {
 		for j, problem := range s.api.Jobs(ctx) {
@@ -211,18 +245,25 @@ func (s *claimsStory) killLeaderOfJob(ctx context.Context) (job string, killed t
 		time.Sleep(5 * time.Millisecond) // nothing announces a job
 	}
 	if err != nil {
-		return "", killed, err
+		return "", err
 	}
 	select {
 	case <-s.insurer.asksAnew:
 	case <-ctx.Done():
-		return "", killed, ctx.Err()
+		return "", ctx.Err()
 	}
 	slot := uint32(history.SlotOf("reprise.jobs", history.InstanceID(job)))
 	leads := slices.IndexFunc(layout.Partitions, func(p client.Partition) bool {
 		return slices.ContainsFunc(p.Slots, func(r client.SlotRange) bool { return r.First <= slot && slot <= r.Last })
 	})
-	return job, time.Now(), s.cluster.Node(layout.Partitions[leads].Leader).Kill()
+	if err := s.cluster.Node(layout.Partitions[leads].Leader).Kill(); err != nil {
+		return job, err
+	}
+	j, err := s.api.Job(ctx, job)
+	if err == nil && j.Status.Ended() {
+		err = errors.New("the job has not waited for the open audit")
+	}
+	return job, err
 }
 
 // TestWrongResultsAreRepairedByOneCommand: the release v2 gives 120 runs a wrong summary. 42 of them are approved and paid.
@@ -253,6 +294,7 @@ func TestWrongResultsAreRepairedByOneCommand(t *testing.T) {
 	s.deploy("v2")
 	bad := s.open(1, 120)
 	s.approve(bad[:42], "wrong")
+	s.failAudit()
 	s.deploy("v3")
 
 	if o := operator("rewind claim-1 --from ask --dry-run"); !strings.Contains(o.stdout+o.stderr, "--drop approval") {
@@ -261,25 +303,30 @@ func TestWrongResultsAreRepairedByOneCommand(t *testing.T) {
 	if o := operator("rewind claim-1 --from ask --drop approval --dry-run"); o.code != 0 || !strings.Contains(o.stdout, "new idempotency key") {
 		t.Errorf("the plan does not say that the step gets a new key")
 	}
-	if o := operator("rewind --release v2 --from ask --dry-run"); !strings.Contains(o.stdout, "120") || !strings.Contains(o.stdout, "42") {
+	dry := operator("rewind --name claim.review --release v2 --from ask --dry-run")
+	if words := strings.Join(strings.Fields(dry.stdout+dry.stderr), " "); !strings.Contains(words, " 120 ask completed") || !strings.Contains(words, " 42 approval received") {
 		t.Errorf("the dry run does not say that 42 of 120 runs need a decision")
 	}
 
 	var (
 		job     string
-		killed  time.Time
 		nemesis sync.WaitGroup
 	)
+	openAudit, err := s.api.Schedules().Trigger(ctx, audit) // keeps the job from ending before the kill
+	s.must(err)
 	brief, cancel := context.WithTimeout(ctx, limit)
-	nemesis.Go(func() { job, killed, err = s.killLeaderOfJob(brief) })
+	nemesis.Go(func() {
+		job, err = s.killLeaderOfJob(brief)
+		err = errors.Join(err, s.api.Terminate(ctx, openAudit, nil))
+	})
 	repair := operator("rewind --release v2 --from ask --drop approval --yes")
-	cancel()
-	if nemesis.Wait(); repair.code != 0 || err != nil {
+	nemesis.Wait()
+	if cancel(); repair.code != 0 || err != nil {
 		t.Fatalf("the repair has the exit code %d, and the kill the error %v", repair.code, err)
 	}
 	done, err := s.api.Job(ctx, job)
-	if err != nil || done.Done != 120 || done.Skipped+done.Failed != 0 {
-		t.Fatalf("the job is %+v, %v; want 120 runs done", done, err)
+	if err != nil || done.Done != 120+1 || done.Skipped+done.Failed != 0 {
+		t.Fatalf("the job is %+v, %v; want 120 claims and the audit done", done, err)
 	}
 
 	s.awaitApprovers(bad, 2)
@@ -318,7 +365,5 @@ func TestWrongResultsAreRepairedByOneCommand(t *testing.T) {
 			t.Errorf("%s of the release v1 was fetched, summarized, charged and paid %v times; want %v", id, got, want)
 		}
 	}
-	if s.must(s.cluster.Died()); done.Completed.Before(killed) {
-		t.Skip("all is repaired, but the job had ended before the kill")
-	}
+	s.must(s.cluster.Died())
 }
