@@ -22,7 +22,7 @@ type racer struct {
 
 // await waits for the future of a step as its options say, or leaves it alone.
 func await[T any](o *reprise.Orchestration, f frame, s Step, future reprise.Future[T]) (v T, err error) {
-	switch {
+	switch f.offerCall(s, future); {
 	case f.racers != nil:
 		*f.racers = append(*f.racers, racer{s, future, future.Done, func() (any, error) { return future.Await(o) }})
 		fallthrough
@@ -36,7 +36,9 @@ func await[T any](o *reprise.Orchestration, f frame, s Step, future reprise.Futu
 }
 
 // callsPlainly reports whether [await] would only call Await.
-func (f frame) callsPlainly(s Step) bool { return f.racers == nil && !s.has(Forgotten, Impatient) }
+func (f frame) callsPlainly(s Step) bool {
+	return f.racers == nil && (f.offer == nil || f.offer.made) && !s.has(Forgotten, Impatient)
+}
 
 // sagaStep runs a step of the saga around it.
 func sagaStep[In, Out any](o *reprise.Orchestration, f frame, s Step, do reprise.Doer[In, Out], undo reprise.Undoer[In], in In) (Out, error) {

@@ -51,6 +51,8 @@ const (
 	Refunding Feature = "Refunding" // a sequence that refunds its steps by hand after an error
 
 	TwoAtOnce  Feature = "TwoAtOnce"  // a fan-out has a limit
+	Mapped     Feature = "Mapped"     // its branches are the items of a Map
+	Joined     Feature = "Joined"     // the first calls of its branches are the arguments of All
 	Paced      Feature = "Paced"      // the timer of a hedge is an activity that takes a while
 	Apologizes Feature = "Apologizes" // after an error, the sequence sends a mail that does not matter
 	Revised    Feature = "Revised"    // the fix before a rewind changes the input
@@ -404,6 +406,9 @@ var catalog = []struct {
 	{role: asScene, percent: 4, all: features{Dues}},
 
 	{role: asStyle, all: append(features{Reruns}, reruns...)},
+
+	{guarded: true, role: asOption, percent: 80, all: features{Mapped}, on: features{Parallel}},
+	{guarded: true, role: asOption, percent: 60, all: features{Joined}, on: features{Parallel}, without: features{Mapped, TwoAtOnce}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.

@@ -201,6 +201,11 @@ func (g Generator) step(inside []Feature) *rapid.Generator[Step] {
 				s.With = fitting(s.Do, append(s.With, f))
 			}
 		}
+		for _, f := range (features{Mapped, Joined, TwoAtOnce}) {
+			if s.Do == Parallel && slices.Contains(g.on[asOption], f) && !s.has(Joined) && heads(t, 1) {
+				s.With = fitting(s.Do, append(s.With, f))
+			}
+		}
 		if hedges || slices.Contains(inside, Refunding) {
 			s.With = fitting(s.Do, append(s.With, NoUndo))
 		}

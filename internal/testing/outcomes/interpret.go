@@ -50,6 +50,7 @@ type frame struct {
 	around []*openBlock // the blocks whose end can cancel the step, also those that hold none of its sleeps back
 	last   receipt      // of the step before
 	racers *[]racer     // of the Select that the step is a case of
+	offer  *offer       // of the branch that the step is in
 }
 
 // progress is what the coroutines of an execution share.
@@ -306,16 +307,29 @@ func (f frame) parallel(o *reprise.Orchestration, s Step) (kept []receipt, _ err
 	err := o.Scope(f.asBlock(func(f frame, scope *reprise.Orchestration) error {
 		var group reprise.WaitGroup
 		var errs []error
-		for i, branch := range s.Steps {
-			if s.has(TwoAtOnce) {
-				_ = scope.WaitUntil(func() bool { return i-len(errs) < 2 }) //reprisevet:ignore the step sees a cancellation, too
-			}
-			group.Go(scope, func(o *reprise.Orchestration) {
+		begin := func(o *reprise.Orchestration, branch Step, first *offer) {
+			group.Go(o, func(o *reprise.Orchestration) {
+				f := f
+				f.offer = first
 				more, err := f.step(o, branch)
+				first.make(nil)
 				if kept, errs = append(kept, more...), append(errs, err); s.Do == Race {
 					scope.Cancel(nil)
 				}
 			})
+		}
+		switch f.offer.make(nil); {
+		case s.has(Mapped, Joined) && s.Steps[0].Do == Child:
+			declare[[]receipt](scope, s, begin)
+		case s.has(Mapped, Joined):
+			declare[receipt](scope, s, begin)
+		default:
+			for i, branch := range s.Steps {
+				if s.has(TwoAtOnce) {
+					_ = scope.WaitUntil(func() bool { return i-len(errs) < 2 }) //reprisevet:ignore the step sees a cancellation, too
+				}
+				begin(scope, branch, nil)
+			}
 		}
 		if err := o.Shielded(group.Wait); err != nil || s.Do == Parallel {
 			return errors.Join(append(errs, err)...)

@@ -101,6 +101,8 @@ var bugs = []plantedBug{
 		"stopTimers() error {", "stopTimers() error { if BUG { return nil }", []Rule{fallbackStands}, features{Guarded, OldRules, ReadsCode}},
 	{"an overtaken step needs no decision", "partition/internal/rewind/overtaken.go",
 		"m.overtaken = m.Again &&", "m.overtaken = !BUG && m.Again &&", []Rule{fallbackStands}, features{Hedge}},
+	{"the steps of one item are independent", "partition/internal/rewind/overtaken.go",
+		"|| g.items[items[0].Index].overtake(", "|| !BUG && g.items[items[0].Index].overtake(", []Rule{fallbackStands, refundStands}, features{Mapped}},
 	{"a local activity passes the gate", "engine/localapproval.go",
 		"localApproval{required: required}", "localApproval{required: required && !BUG}", []Rule{fallbackStands, refundStands, callActsOnce}, features{Guarded, Local}},
 	{"a run ends with unclaimed steps", "partition/guardpark.go",

@@ -22,7 +22,10 @@ import (
 // person would, and writes down what that decision means. The judge reads those notes, and never the plan.
 
 // What a [Tally] counts of accepted reruns, besides their features and "from" with the status of the run.
-const namedResult, namedFailure, noFlag = "named a result", "named a failure", "without --allow-repeats"
+const (
+	namedResult, namedFailure = "named a result", "named a failure"
+	namedInChild, noFlag      = "named a step in a child", "without --allow-repeats"
+)
 
 // point is a step in the history of a run.
 type point struct {
@@ -187,7 +190,9 @@ func (o *order) rerun(root reprise.InstanceID, r Repair, e *evidence) error {
 	}
 	o.ledger.beginLife(e.life()+1, o.stoppedAt(root, sent))
 	o.noteRerun(named, opts.Guard, messages, e)
-	o.tally[string(r.Do)]++
+	if o.tally[string(r.Do)]++; id == root && named[0].instance != root {
+		o.tally[namedInChild]++
+	}
 	o.tally[fmt.Sprint("from ", before.Status)]++
 	return nil
 }

@@ -35,8 +35,8 @@ func TestReruns(t *testing.T) {
 		{"a local step", rerunOf(Repair{Do: RerunLast}, pay(Local), pay(Local)), nil},
 		{"a call of an entity", rerunOf(Repair{Do: Rerun}, step(Book, NoUndo), step(Signal), pay()), nil},
 		{"a child", rerunOf(Repair{Do: Rerun}, block(Child, pay(), pay()), pay()), nil},
-		{"a step in a child", rerunOf(Repair{Do: RerunWithParents}, block(Child, pay(), pay()), pay()), nil},
-		{"a step in a grandchild", rerunOf(Repair{RerunWithParents, 1}, block(Child, block(Child, pay())), pay()), nil},
+		{"a step in a child", rerunOf(Repair{Do: RerunWithParents}, block(Child, pay(), pay()), pay()), []string{string(RerunWithParents)}},
+		{"a step in a grandchild", rerunOf(Repair{RerunWithParents, 1}, block(Child, block(Child, pay())), pay()), []string{string(RerunWithParents)}},
 		{"a crash at the rewind", rerunOf(Repair{Do: Rerun}, pay(), struck(Blackout, Rewound)), nil},
 	}
 	for _, with := range []features{{Workers}, {OldRules, OwnNames}} {
@@ -76,4 +76,11 @@ func TestMessageBeforeAClaimNeedsADecision(t *testing.T) {
 		step(Update), block(Parallel, step(Check), pay(), step(Event)),
 	}}
 	check(t, Case{With: features{Reruns, ReadsCode}, Programs: []Program{p}})
+}
+
+func TestRerunFindsAStepInAChild(t *testing.T) {
+	p := rerunOf(Repair{Rerun, 1}, block(Child, pay(), pay()), pay())
+	if got := check(t, Case{With: features{Reruns, OwnNames}, Programs: []Program{p}}).Rewinds[0]; got[namedInChild] != 1 || got[ranOn] != 1 {
+		t.Errorf("got %v", got)
+	}
 }
