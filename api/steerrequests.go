@@ -71,6 +71,8 @@ type RewindFindings struct {
 	// Below are the points in its children. Job is the job that asks, if that must not come back to the tree.
 	Below []history.ChildPoint `msgpack:",omitempty"`
 	Job   history.InstanceID   `msgpack:",omitempty"`
+	// Point is [history.EarlierExecution].Point.
+	Point string `msgpack:",omitempty"`
 }
 
 // RewoundWithParent reports whether a child with this status is rewound when its parent wants it again.

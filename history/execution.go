@@ -24,6 +24,8 @@ type EarlierExecution struct {
 	Release string `json:"release,omitempty" msgpack:",omitempty"`
 	// Job is the job that has rewound it together with the runs below it, if one has. Only nodes see it.
 	Job InstanceID `json:"-" msgpack:",omitempty"`
+	// Point stands for the words with which the operator has named the point of that rewind. Only nodes see it.
+	Point string `json:"-" msgpack:",omitempty"`
 }
 
 type (

@@ -245,9 +245,9 @@ func earlierBytes(all []Earlier) (n int64) {
 func (e *Earlier) fields(c *pack.Codec) {
 	n := 10
 	if e.ReplacedBy != "" {
-		n = pack.Count(14, e.Job != "")
+		n = pack.Count(14, e.Job != "", e.Point != "")
 	}
-	c.Array(n, 10, 14, 15)
+	c.Array(n, 10, 14, 15, 16)
 	pack.Text(c, &e.ID)
 	pack.Text(c, &e.Version)
 	c.Time(&e.Ended)
@@ -266,4 +266,5 @@ func (e *Earlier) fields(c *pack.Codec) {
 	pack.Number(c, &e.Status)
 	pack.Text(c, &e.Release)
 	pack.Text(c, &e.Job)
+	pack.Text(c, &e.Point)
 }

@@ -37,9 +37,10 @@ type RewindOptions struct {
 	Asked *history.ExecutionStarted
 	// Guard has the operator's choices; nil: there are none.
 	Guard *history.Guard
-	// Below are the points in its children, and Job is [history.EarlierExecution].Job.
+	// Below are the points in its children, and Job and Point are for [history.EarlierExecution].
 	Below []history.ChildPoint
 	Job   history.InstanceID
+	Point string
 	// Search asks a forecast for all children.
 	Search bool
 	// WithParent is set if its parent wants the instance again. It then forgets a cancellation.
@@ -69,7 +70,8 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 		if err := w.keepExecution(); err != nil {
 			return fx, err
 		}
-		r.Earlier[len(r.Earlier)-1].Job = o.Job
+		last := &r.Earlier[len(r.Earlier)-1]
+		last.Job, last.Point = o.Job, o.Point
 	}
 	if !r.Status.Ended() {
 		if err := w.stop(&fx); err != nil {

@@ -113,6 +113,15 @@ func (d *bureau) rewind(words string) error {
 	return d.Client().RewindWith(d.t.Context(), "order", client.RewindOptions{Guard: backTo(words)})
 }
 
+// again is rewind for a point to which the run has gone back before.
+func (d *bureau) again(words string) error {
+	p, err := d.Client().Preview(d.t.Context(), "order", client.Change{Action: history.Rewind, Guard: backTo(words)})
+	if err != nil {
+		return err
+	}
+	return d.rewind(fmt.Sprint(words, " redo ", *p.Plan.From))
+}
+
 // is checks what has become of "order" a minute after a request, and the effects since the last check.
 func (d *bureau) is(request error, want, effects string) {
 	d.t.Helper()
@@ -194,7 +203,7 @@ func TestRerunOfACompletedRun(t *testing.T) {
 		d.is(d.rewind("ask"), "parked", "ask(q)")
 		d.Crash()
 		d.is(d.rewind(" ignore send"), "4", "send(4)")
-		d.is(d.rewind("ask ignore send"), "6", "ask(q) send(6)")
+		d.is(d.again("ask ignore send"), "6", "ask(q) send(6)")
 		d.is(d.rewind("last:send ignore send"), "6", "send(6)")
 	})
 }
@@ -209,7 +218,7 @@ func TestRerunOfAParkedRun(t *testing.T) {
 		if err := d.rewind(" redo send"); !errors.Is(err, client.ErrRefused) {
 			t.Fatalf("got %v, want a refusal", err)
 		}
-		d.is(d.rewind("ask ignore send"), "5", "ask(q) send(5)")
+		d.is(d.again("ask ignore send"), "5", "ask(q) send(5)")
 	})
 }
 
@@ -253,7 +262,7 @@ func TestRerunOfEachKindOfStep(t *testing.T) {
 				d.is(d.rewind("first:"+c.name), "423", "ask(q)")
 				d.is(d.rewind("last:"+c.name), "425", "ask(q)")
 				fixed.Store(true)
-				d.is(d.rewind("first:"+c.name), "625", "ask(fixed)")
+				d.is(d.again("first:"+c.name), "625", "ask(fixed)")
 				d.is(d.rewind("first:"+c.name+" redo "+c.name), "789", "ask(fixed) ask(q) ask(q)")
 			})
 		})
@@ -307,7 +316,7 @@ func TestRerunKeepsEarlierFailuresAndOldKeys(t *testing.T) {
 				})
 				d.is(d.start(), "true 2", "declined ask(q) pay(lost)")
 				d.is(d.rewind("ask keep-failure pay"), "true 4", "ask(q)")
-				d.is(d.rewind("ask"), "true 53", "ask(q)")
+				d.is(d.again("ask"), "true 53", "ask(q)")
 			})
 		})
 	}
@@ -319,12 +328,12 @@ func TestRerunNeedsADecisionForAnApproval(t *testing.T) {
 		d.is(d.start(), "Running", "pay(a) ask(q)")
 		d.is(d.rewind("ask"), "Running", "ask(q)")
 		d.is(d.approve(), "3", "send(3)")
-		d.plans("ask", "chosen[decision] pay:result-kept ask:new-key send:unclaimed approve:message")
-		d.plans("ask deliver APPROVE", "chosen[] pay:result-kept ask:new-key send:unclaimed approve:delivered")
-		d.is(d.rewind("ask deliver approve ignore send"), "5", "ask(q) send(5)")
+		d.plans("ask redo ask", "chosen[decision] pay:result-kept ask:new-key send:unclaimed approve:message")
+		d.plans("ask redo ask deliver APPROVE", "chosen[] pay:result-kept ask:new-key send:unclaimed approve:delivered")
+		d.is(d.again("ask deliver approve ignore send"), "5", "ask(q) send(5)")
 		// It stands before the step by now.
-		d.plans("ask ignore send", "chosen[decision] pay:result-kept ask:new-key send:same-input approve:message")
-		d.is(d.rewind("ask drop approve redo send ignore send"), "Running", "ask(q)")
+		d.plans("ask redo ask ignore send", "chosen[decision] pay:result-kept ask:new-key send:same-input approve:message")
+		d.is(d.again("ask drop approve redo send ignore send"), "Running", "ask(q)")
 		dropped, _, err := d.Client().DroppedEventsPage(t.Context(), "order", "")
 		if err != nil || len(dropped) != 1 || string(dropped[0].Input) != `"ok"` {
 			t.Fatalf("dropped are %+v, %v", dropped, err)

@@ -197,7 +197,7 @@ func TestRerunInChildrenAndGrandchildren(t *testing.T) {
 		c.is(c.rewind("r", " ignore send"), "2222", "r:send2222")
 		c.is(c.rewind("r.c", "^first:ask ignore send"), "2332", "r.c.x:ask r.c.y:ask r:send2332")
 		c.plans("r.c.y", "ask", "[parent] r.c.y:ask:new-key r.c:clan:overtaken")
-		c.is(c.rewind("r.c.y", "^ask ignore send"), "2342", "r.c.y:ask r:send2342")
+		c.is(c.rewind("r.c.y", "^ask redo ask ignore send"), "2342", "r.c.y:ask r:send2342")
 	})
 }
 
@@ -299,15 +299,17 @@ func TestJobRewindsEachTreeOnce(t *testing.T) {
 		c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": strings.Join(words, ",") + ",b"})
 		all := strings.Join(asks, " ")
 		c.is(c.inBulk("r", "ask", 1), strings.Repeat("2", n+1), all+" r.b:ask")
-		c.is(c.inBulk("r.a", "^ask", 1), strings.Repeat("3", n)+"2", all)
-		c.is(c.inBulk("r", "^ask", 1), strings.Repeat("4", n)+"3", all+" r.b:ask")
+		c.is(c.inBulk("r", "ask", 0), strings.Repeat("2", n+1), "")
+		c.is(c.inBulk("r.a", "^ask", 0), strings.Repeat("2", n+1), "")
+		c.is(c.inBulk("r.a", "^ask redo ask", 1), strings.Repeat("3", n)+"2", all)
+		c.is(c.inBulk("r", "^ask redo ask", 1), strings.Repeat("4", n)+"3", all+" r.b:ask")
 	})
 }
 
 func TestJobRewindsAParentAndItsChildrenFromTheirOwnSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": "a ask b"})
-		c.is(c.rewind("r", "ask"), "121", "r:ask")
+		c.is(c.rewind("r", "first:ask"), "121", "r:ask")
 		c.is(c.inBulk("r", "^ask", 1), "232", "r.a:ask r.b:ask r:ask")
 	})
 }

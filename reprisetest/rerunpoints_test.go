@@ -86,7 +86,7 @@ func TestRerunOfARequestGetsANewKey(t *testing.T) {
 		succeeds(t, err)
 		name := p.Plan.Steps[0].Name
 		d.is(d.rewind("first:"+name), "32", "")
-		d.is(d.rewind("first:"+name), "42", "")
+		d.is(d.again("first:"+name), "42", "")
 	})
 }
 

@@ -109,6 +109,8 @@ func (o *order) answers(id reprise.InstanceID, plan history.Plan, drops bool) (a
 			d.Choice = history.Drop
 		case s.Reason == history.ReasonMessage:
 			d.Choice = history.Deliver
+		case s.Reason == history.ReasonActed && (ownName || s.Instance == id): // the operator has named it a second time
+			d.Choice = history.Redo
 		case s.Reason == history.ReasonKeyUnread && (ownName || s.Instance == id): // all services get the key
 			d.Choice = history.Redo
 		case s.Reason != history.ReasonOvertaken:

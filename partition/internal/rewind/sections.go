@@ -4,7 +4,7 @@ import "github.com/reprise-run/reprise/history"
 
 // RefuseSection refuses a rewind that would finish a critical section under another lock than it began with.
 func (w *Plan) RefuseSection() error {
-	return NotRewindable(Refuse(history.ObjectionImpossible, "it failed in a critical section, and others may have changed the entities since; do the remaining work by hand"))
+	return NotRewindable(Refuse(history.ObjectionImpossible, "it would go on in the middle of a critical section, and others may have changed the entities since; do the remaining work by hand"))
 }
 
 // CheckSections refuses a rewind if a critical section behind the cut would get old answers from its entities,

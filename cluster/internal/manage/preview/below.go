@@ -68,6 +68,9 @@ func (s *search) start(ctx context.Context, f api.Forecast) (api.ForecastRequest
 	if top.Ref.ID != named { // whatever is found, the top run must not take the request for its own
 		req.Guard = &history.Guard{From: string(named), Pick: history.PickChild}
 	}
+	if req.Found.Point = pointWords(s.guard, ""); top.Ref.ID != named && s.from.Job == nil {
+		req.Found.Point = pointWords(s.guard, named)
+	}
 	refuse := func(point history.PlanPoint, code history.Objection, format string, args ...any) (api.ForecastRequest, api.Forecast, error) {
 		plan := &history.Plan{Guarded: true, Stage: history.PlanProposed, Point: point, Objections: []history.Objection{code}}
 		s.lost, f.Obstacle, f.Rewind = true, fmt.Sprintf(format, args...), history.RewindForecast{Plan: plan}

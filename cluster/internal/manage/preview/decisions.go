@@ -47,7 +47,7 @@ var choiceEffects = map[history.Choice]string{
 	history.Ignore:      "The run goes on whatever becomes of %s. That step acts a second time if its input changes.",
 	history.Redo:        "%s runs again with a new idempotency key, although it has succeeded.",
 	history.Deliver:     "The code gets %s again, although that may have answered the old result.",
-	history.Drop:        "The code does not get %s again. If it needs that message, send it once more.",
+	history.Drop:        "The code does not get %s again. If it needs that message, send it once more, but not with its old message ID.",
 }
 
 func (s *consequences) ofGuard(g *history.Guard, p *history.Plan) {

@@ -94,6 +94,11 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 			return RewindPlan{}, err
 		}
 	}
+	if t.action == history.Rewind && t.out.Refusal == "" {
+		if err := t.checkLaterChildren(ctx, req.Instance.Hub); err != nil {
+			return RewindPlan{}, err
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, refusedPatience)
 	defer cancel()
 	for t.hasUnread() && !t.out.Incomplete {
@@ -104,6 +109,7 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 	}
 	if t.action == history.Rewind {
 		t.checkKeptResults()
+		t.refuseSecondRedo()
 	} else if t.sum.MoreChildren > 0 && t.out.Refusal == "" {
 		t.addUnread(fmt.Sprintf("%d of its sub-orchestrations were not read", t.sum.MoreChildren))
 	}

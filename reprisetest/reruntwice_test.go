@@ -1,0 +1,146 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/reprisetest"
+)
+
+// refuses checks that a rewind is refused with a text, and has no effect.
+func (d *bureau) refuses(words, text, status string) {
+	d.t.Helper()
+	if err := d.rewind(words); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), text) {
+		d.t.Fatalf("got %v, want a refusal with %q", err, text)
+	}
+	d.is(nil, status, "")
+}
+
+// job rewinds all runs, and returns what the job has counted.
+func (d *bureau) job(words, want, effects string) string {
+	d.t.Helper()
+	id, _, err := d.Client().StartJob(d.t.Context(), client.Filter{Name: bureauRun.Name()}, client.Change{Action: history.Rewind, Guard: backTo(words)})
+	d.is(err, want, effects)
+	job, err := d.Client().Job(d.t.Context(), id)
+	succeeds(d.t, err)
+	return fmt.Sprint(job.Status, ", done ", job.Done, ", skipped ", job.Skipped)
+}
+
+// The first command repairs a failure. For the second one, the step has succeeded.
+func TestRepeatedRewindDoesNotPayAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) { return bureauPay.Call(o, "lost") })
+		d.is(d.start(), "Failed", "pay(lost)")
+		d.is(d.rewind("pay"), "1", "")
+		d.Crash()
+		d.plans("pay", "chosen[decision] pay:acted")
+		d.refuses("pay", "--redo pay", "1")
+		d.is(d.rewind("pay redo pay"), "Failed", "pay(lost)")
+		d.is(d.rewind("pay"), "2", "")
+	})
+}
+
+// The operator adds a decision to the last command, instead of giving it alone.
+func TestRepeatedRewindOfAParkedRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, summarize(nil))
+		d.is(d.start(), "2", "pay(a) ask(q) send(2)")
+		d.is(d.rewind("ask"), "parked", "ask(q)")
+		d.refuses("ask ignore send", "leave out --from", "parked")
+		d.is(d.rewind(" ignore send"), "4", "send(4)")
+	})
+}
+
+func TestRepeatedJobKeepsTheNewApproval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const words = "ask drop approve ignore send"
+		d := newBureau(t, startInNode, summarize(approval))
+		d.is(d.start(), "Running", "pay(a) ask(q)")
+		d.job(words, "Running", "ask(q)")
+		d.is(d.approve(), "3", "send(3)")
+		if got := d.job(words, "3", ""); got != "Completed, done 0, skipped 1" {
+			t.Errorf("the second job: %s", got)
+		}
+		d.job(words+" redo ask", "Running", "ask(q)")
+	})
+}
+
+// After the repair, the payment is the first step that the bad release has run.
+func TestRepeatedJobFromARelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInWorker, func(o *reprise.Orchestration) (string, error) {
+			summary, err := bureauAsk.Call(o, "q")
+			_, refused := bureauPay.Call(o, "a")
+			return summary, errors.Join(err, refused)
+		})
+		d.is(d.start(), "1", "ask(q) pay(a)")
+		d.program = "v2"
+		d.killCode()
+		d.job("release:test", "3", "ask(q)")
+		d.job("release:test", "3", "")
+	})
+}
+
+// A step of the next round is another one.
+func TestSamePointAfterAContinueAsNew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			if _, err := summarize(approval)(o); err != nil {
+				return "", err
+			}
+			return "", bureauRun.ContinueAsNew(o, reprise.None{})
+		})
+		d.is(d.start(), "Running", "pay(a) ask(q)")
+		d.is(d.rewind("ask"), "Running", "ask(q)")
+		d.is(d.approve(), "Running", "send(3) pay(a) ask(q)")
+		d.is(d.rewind("ask"), "Running", "ask(q)")
+	})
+}
+
+// The input of the review does not change, and the approval goes to a run below it.
+func TestRerunAsksAboutAnApprovalInALaterChild(t *testing.T) {
+	review := reprise.NewOrchestrator[int, string]("review")
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+			reprise.Bind(r, review, func(o *reprise.Orchestration, depth int) (string, error) {
+				if depth == 0 {
+					return review.Call(o, 1, reprise.ChildID("reviewer"))
+				}
+				return approval(o)
+			})
+			return startInNode(t, r, opts...)
+		}, summarize(func(o *reprise.Orchestration) (string, error) { return review.Call(o, 0, reprise.ChildID("review")) }))
+		approve := func() error { return client.Raise(t.Context(), d.Client(), "reviewer", bureauApprove, "ok") }
+		d.is(d.start(), "Running", "pay(a) ask(q)")
+		d.is(d.rewind("first:ask"), "Running", "ask(q)")
+		d.is(approve(), "3", "send(3)")
+		d.plans("ask ignore send", "chosen[decision] pay:result-kept ask:new-key review:unclaimed send:same-input approve:message")
+		d.refuses("ask ignore send drop approve", "--redo review", "3")
+		d.is(d.rewind("ask ignore send redo review"), "Running", "ask(q)")
+		d.is(approve(), "5", "send(5)")
+		d.is(d.rewind("last:ask ignore send deliver approve"), "7", "ask(q) send(7)")
+	})
+}
+
+// A webhook that is delivered again is still the approval of the old result.
+func TestDroppedApprovalDoesNotReturnWithItsMessageID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, summarize(approval))
+		approve := func(id string) error {
+			return client.Raise(t.Context(), d.Client().WithMessageID(id), "order", bureauApprove, "ok")
+		}
+		d.is(d.start(), "Running", "pay(a) ask(q)")
+		d.is(approve("old"), "2", "send(2)")
+		d.is(d.rewind("ask drop approve ignore send"), "Running", "ask(q)")
+		d.is(approve("old"), "Running", "")
+		d.is(approve("new"), "4", "send(4)")
+	})
+}
