@@ -55,16 +55,10 @@ func (w *Plan) settleLocals() {
 	for last < int64(len(w.Past.Rows)-1) && w.Past.savesLocalIn(last) {
 		last++
 	}
-	failures, _ := w.Past.failures()
-	overcome := w.Past.overcome(failures)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
 		inFailure := d.Row >= w.failedIn && d.Row <= last
 		if c := d.Local; c != nil && c.Last == d && !d.HasResult() {
-			named := w.wrapped[d]
-			if w.readsText() {
-				named = w.Past.isNamed(c) && (!overcome[d] || named)
-			}
-			before := wentOn && !named
+			before := wentOn && !w.wrapped[d]
 			if w.point == history.PointChosen {
 				before = d.ID < w.from.ID
 			}

@@ -122,5 +122,30 @@ func (w *Plan) RunsAgain(d *Decision) bool {
 // reruns reports whether a step runs again, if the code decides the same again.
 func (w *Plan) reruns(s step) bool { return slices.ContainsFunc(s, w.RunsAgain) }
 
+// CountSteps sets the numbers of a forecast, and its list of activities. isRefused says that a call fails without running.
+func (w *Plan) CountSteps(of history.InstanceID, f *history.RewindForecast, isRefused func(history.Event) bool) {
+	runs := func(d *Decision) bool {
+		return w.RunsAgain(d) && !d.Skipped && (!d.Void || d.Undo == nil) && !isRefused(d.Event)
+	}
+	for _, s := range w.steps {
+		switch i, kind := slices.IndexFunc(s, runs), s.kind(); {
+		case i < 0:
+			if s.completed() && kind != history.StepMessage && !s[0].Void && !s[0].Skipped {
+				f.Results++
+			}
+		case kind == history.StepCall:
+			f.Calls++
+		case kind == history.StepActivity, kind == history.StepLocal:
+			r := history.Rerun{Instance: of, Activity: s.name(), Task: s[i].ID, Conditional: s[i].Row >= w.Cut}
+			if r.MayHaveActed = !s[0].Void && slices.ContainsFunc(s, (*Decision).IsUnclear); r.MayHaveActed {
+				f.Unclear++
+			}
+			if f.Activities++; len(f.Reruns) < history.MaxReruns {
+				f.Reruns = append(f.Reruns, r)
+			}
+		}
+	}
+}
+
 // HasEarlierSteps reports whether earlier rewinds have left steps for which the code has not asked again.
 func (w *Plan) HasEarlierSteps() bool { return len(w.earlier) > 0 }
