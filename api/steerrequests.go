@@ -62,7 +62,6 @@ type RewindRequest struct {
 // RewindFindings is what a leader cannot find out in its loop.
 type RewindFindings struct {
 	Execution history.ExecutionID // that was looked at
-	Notes     history.Notes       // those that its history lacks
 	Refusal   string              // because of another instance, or of its queue
 	// Scheduled says that the schedule of the run must hear of the rewind.
 	Scheduled bool `msgpack:",omitempty"`

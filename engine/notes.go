@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"encoding/json"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -52,13 +51,8 @@ type notes struct {
 	// acts counts the steps and messages that are no undo. cleanedUp is the last episode that has ended a WindDown with any.
 	acts      int
 	cleanedUp int64
-	// missing are the notes that the history lacks, and missingBytes their size.
-	missing      history.Notes
-	missingBytes int
+	lacksAny  bool // a replay has met a decision without its note
 }
-
-// maxMissingBytes bounds the missing notes. Those of local activities get only half of it.
-const maxMissingBytes = 2 << 20
 
 // ReadClock is [Handle.Now] for the user's code, which may put the time into an input.
 func (h *Handle) ReadClock() time.Time {
@@ -143,11 +137,11 @@ func (x *Execution) with(p purpose, fn func()) {
 	fn()
 }
 
-// annotate gives a decision its note. If the history does not get that or does not have it, the execution remembers it.
+// annotate gives a decision its note. If the history does not get that or does not have it, the end gets none.
 func (x *Execution) annotate(e *history.Event) {
 	writes, key := !x.replay.active, x.keys.keyDecision(e)
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
-		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
+		if writes && !x.notes.lacksAny && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
 			e.Extra = history.Note{ClockRead: x.rules.takeClockRead(), Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
 		}
 		return
@@ -190,7 +184,7 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled, Key: key}, maxMissingBytes
+	note := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled, Key: key}
 	if note.Guarded, note.Unlisted, note.Once = guarded, unlisted, x.notes.once; local {
 		if x.notes.local.Repeated {
 			note.Strays = []history.Stray{{}}
@@ -198,22 +192,9 @@ func (x *Execution) annotate(e *history.Event) {
 		note.KeyRead = p.does != nil && x.notes.local.keyRead && x.rules.level >= history.RerunLevel
 		note.Local = x.kept.endLocal(e.ID, run)
 	}
-	if p.undoes == nil {
-		room /= 2
+	if writes || note.With != nil {
+		e.Extra = note.Extra()
+	} else {
+		x.notes.lacksAny = true
 	}
-	if extra := note.Extra(); writes || note.With != nil {
-		e.Extra = extra
-	} else if x.notes.missingBytes+len(extra) <= room {
-		if x.notes.missing == nil {
-			x.notes.missing = history.Notes{}
-		}
-		x.notes.missing[e.ID] = extra
-		x.notes.missingBytes += len(extra) + 32
-	}
-}
-
-// missingNotes answers [history.NotesQuery].
-func (x *Execution) missingNotes() (history.Payload, *history.Failure, error) {
-	answer, err := json.Marshal(x.notes.missing)
-	return answer, nil, err
 }

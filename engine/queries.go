@@ -62,8 +62,6 @@ func (x *Execution) Query(name string, input history.Payload) (history.Payload, 
 		return nil, nil, fmt.Errorf("%w: %s", ErrNotStarted, x.endReason)
 	case x.started == nil:
 		return nil, nil, ErrNotStarted
-	case name == history.NotesQuery:
-		return x.missingNotes()
 	case name == history.SagaQuery:
 		return strconv.AppendBool(nil, x.notes.inSaga || x.notes.hasUndo), nil, nil
 	}

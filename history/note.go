@@ -224,14 +224,9 @@ type RemovedStep struct {
 	Undoes string
 }
 
-// NotesQuery is a query that all Go orchestrators answer. It returns [Notes] as JSON.
-const NotesQuery = "reprise.notes"
-
-// SagaQuery is one, too. It returns true if a saga of the execution has got a step or a function to undo.
+// SagaQuery is a query that all Go orchestrators answer. It returns true if a saga of the execution has got a step or a
+// function to undo.
 const SagaQuery = "reprise.saga"
-
-// Notes are those that the history of an earlier release lacks, as [Event].Extra by decision. A replay finds them.
-type Notes map[int32][]byte
 
 // TaskKey returns the part of an idempotency key that follows the instance.
 func TaskKey(e ExecutionID, decision int32) string {

@@ -23,15 +23,11 @@ type RewindForecast struct {
 	Calls, Results int
 	// Undone are the first steps that need a [Undone]. They are set even if the rewind is refused.
 	Undone []UndoneStep `msgpack:",omitempty"`
-	// LacksNotes is set if Go code of an earlier release may have undone steps, or run local activities.
-	LacksNotes bool `msgpack:",omitempty"`
-	// NeedsNotes is set if the rewind is not safe without them.
+	// NeedsNotes is set if Go code of an old release may have undone steps, and has not noted that.
 	NeedsNotes bool `msgpack:",omitempty"`
 	// Unrepeatable names the first activities with AtMostOnce that would run again, although they may have acted. They
 	// are set even if the rewind is refused.
 	Unrepeatable []string `msgpack:",omitempty"`
-	// NeedsRepeats is set if any check for repeated work refuses the rewind, and repeats are not allowed.
-	NeedsRepeats bool `msgpack:",omitempty"`
 	// Uncancels is set if the run was canceled, and would forget that.
 	Uncancels bool `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
@@ -45,6 +41,20 @@ type RewindForecast struct {
 	Events int64    `msgpack:",omitempty"`
 	Shared []string `msgpack:",omitempty"`
 	InSaga bool     `msgpack:",omitempty"`
+}
+
+// UnknownSteps stands for undone steps that no history names.
+const UnknownSteps = "steps that are not known"
+
+// RefuseUnnoted adds the objection of a forecast that needs notes, and returns its text; or "". Nodes of release 0.6
+// expect that of each other, so both the leader and the node that asks it call this.
+func (f *RewindForecast) RefuseUnnoted(of InstanceID, choice Undone) string {
+	if !f.NeedsNotes || choice.Choice() == KeepUndone {
+		return ""
+	}
+	f.Undone = []UndoneStep{{Instance: of, Step: UnknownSteps}}
+	f.Plan.Object(ObjectionUndone)
+	return "its history is too old to say whether a saga has undone steps, and its local activities may run again; check the effects by hand and use --undone keep"
 }
 
 // MaxWantedChildren is how many children a [RewindForecast] lists.

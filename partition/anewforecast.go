@@ -8,7 +8,7 @@ import (
 // ForecastAnew is [ForecastRewind] for a restart or a fork. A history that cannot be read is no error, because it must not
 // keep an operator from a restart.
 func ForecastAnew(s Reader, a Address, r *Record, action history.Action, o RewindOptions) (f history.RewindForecast, err error) {
-	p, err := readPastWith(s, a, r, o.Notes, func(int64, history.Event) bool { return true })
+	p, err := readPastWith(s, a, r, func(int64, history.Event) bool { return true })
 	if err != nil {
 		return history.RewindForecast{Unread: err.Error()}, nil
 	}
@@ -24,8 +24,7 @@ func ForecastAnew(s Reader, a Address, r *Record, action history.Action, o Rewin
 		return f, rewind.NotRewindable(err)
 	}
 	f.Undone, f.Shared, f.InSaga = rewind.UndoneSteps(a.ID, plan.Undone), plan.Shared, r.hasSaga || r.BelowSaga || len(p.Undos) > 0
-	f.LacksNotes = r.Status.Ended() && p.MayLackNotes()
-	f.NeedsNotes = f.LacksNotes && (r.Status == history.Failed || r.Status == history.Canceled) && p.ActedSince(plan.Cut)
+	f.NeedsNotes = (r.Status == history.Failed || r.Status == history.Canceled) && p.MayLackNotes() && p.ActedSince(plan.Cut)
 	hasPlace := true
 	for _, events := range p.Rows[:plan.Cut] {
 		f.Events, hasPlace = f.Events+int64(len(events)), HoldsPlaceAfter(events, hasPlace)

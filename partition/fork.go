@@ -53,7 +53,7 @@ func ReadStored(r Reader, a Address, e history.ExecutionID, from, to int64, fn f
 
 // ReadFork reads the first episodes of an instance for a fork. rows and payloads are as [ReadStored] gives them.
 func ReadFork(rows [][]byte, payloads []history.PayloadRow, of history.InstanceID) (*Fork, error) {
-	f := &Fork{Rows: rows, Payloads: payloads, past: rewind.NewPast("", nil)}
+	f := &Fork{Rows: rows, Payloads: payloads, past: rewind.NewPast("")}
 	stored := make([]episodeRow, len(rows))
 	for i, row := range rows {
 		var err error

@@ -23,12 +23,12 @@ type storedPast struct {
 
 // readPast reads the history of an instance. Of its large payloads, it reads only those that a rewind writes again.
 // The others may be far more than what is stored.
-func readPast(r Reader, a Address, rec *Record, notes history.Notes, o rewind.Options) (*storedPast, error) {
+func readPast(r Reader, a Address, rec *Record, o rewind.Options) (*storedPast, error) {
 	err := cmp.Or(refuseBelowLevel(int(rec.Events), maxPastEvents, "events are in its history"), refuseBelowLevel(int(rec.Bytes), maxPastBytes, "bytes are in its history"))
 	if err != nil && o.FailuresOnly {
 		return nil, err
 	}
-	p, err := readPastWith(r, a, rec, notes, func(int64, history.Event) bool { return true })
+	p, err := readPastWith(r, a, rec, func(int64, history.Event) bool { return true })
 	if err != nil || !p.omits {
 		return p, err
 	}
@@ -37,12 +37,12 @@ func readPast(r Reader, a Address, rec *Record, notes history.Notes, o rewind.Op
 		return p, nil // the caller finds that, too, and needs no payloads
 	}
 	cut := way.Cut
-	return readPastWith(r, a, rec, notes, func(row int64, e history.Event) bool { return row < cut && !p.IsResent(e.ID, cut) })
+	return readPastWith(r, a, rec, func(row int64, e history.Event) bool { return row < cut && !p.IsResent(e.ID, cut) })
 }
 
 // readPastWith reads the history without the large payloads that omit selects.
-func readPastWith(r Reader, a Address, rec *Record, notes history.Notes, omit func(row int64, e history.Event) bool) (*storedPast, error) {
-	p, total := &storedPast{Past: rewind.NewPast(rec.StoredAs(), notes), sizes: make([]historySize, 1)}, historySize{}
+func readPastWith(r Reader, a Address, rec *Record, omit func(row int64, e history.Event) bool) (*storedPast, error) {
+	p, total := &storedPast{Past: rewind.NewPast(rec.StoredAs()), sizes: make([]historySize, 1)}, historySize{}
 	h := HistoryReader{Address: a, Execution: rec.StoredAs(), Omit: func(e history.Event) bool { return omit(int64(len(p.Rows)), e) }}
 	err := scanEpisodes(r, a, rec.StoredAs(), 0, rec.Episodes, func(_ int64, data []byte) (bool, error) {
 		stored, err := decodeEpisodeRow(data)

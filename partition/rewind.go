@@ -31,8 +31,6 @@ const (
 type RewindOptions struct {
 	Reason string
 	Undone history.Undone
-	// Notes are those that the history lacks.
-	Notes history.Notes
 	// Asked is the start by which a parent wants the instance again, if [AskAhead] has asked for it.
 	Asked *history.ExecutionStarted
 	// Guard has the operator's choices; nil: there are none.
@@ -150,10 +148,9 @@ type rewinding struct {
 	// holdsAll is set if the open work waits for the first turn, even if there is nothing to claim.
 	holdsAll bool
 	// untaken are the events that were in the inbox at the end, or came later.
-	untaken      []history.Event
-	untakenRows  int
-	movable      []movableUpdate
-	needsRepeats bool // see [history.RewindForecast].NeedsRepeats
+	untaken     []history.Event
+	untakenRows int
+	movable     []movableUpdate
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress

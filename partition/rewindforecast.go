@@ -28,10 +28,8 @@ func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f history.
 		}
 		return f, err
 	}
-	f.Undone, f.LacksNotes = rewind.UndoneSteps(a.ID, w.Undone), r.Worker == nil && w.Past.MayLackNotes()
-	f.Unrepeatable, f.Uncancels = w.Unrepeatable, w.Uncancels
-	f.NeedsRepeats, f.Plan = w.needsRepeats, w.Table(a.ID, err)
-	f.NeedsNotes = f.LacksNotes && w.MayForgetUndo()
+	f.Plan, f.Undone, f.Unrepeatable, f.Uncancels = w.Table(a.ID, err), rewind.UndoneSteps(a.ID, w.Undone), w.Unrepeatable, w.Uncancels
+	f.NeedsNotes = r.Worker == nil && w.Past.MayLackNotes() && w.MayForgetUndo()
 	if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld && (!r.HasPlace() || r.Place.Displaced) {
 		f.QueueAge = r.QueueAge()
 	}

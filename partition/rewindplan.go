@@ -24,7 +24,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err != nil {
 		return nil, err
 	}
-	p, err := readPast(s, a, r, o.Notes, options)
+	p, err := readPast(s, a, r, options)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,6 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		repeatsErr = nil
 	}
 	if err := cmp.Or(refusal, repeatsErr, itemsErr, w.findProgress(s, allowed)); err != nil {
-		w.needsRepeats = refusal == nil && !allowed && errors.Is(err, history.ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
 		return w, err
 	}
 	return w, w.RefuseOvertaken()

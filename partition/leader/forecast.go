@@ -131,7 +131,7 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 		counted := takeForRewind(&rd.cfg.Memory, untilDone{s, rd.ctx}, 0)
 		defer counted.give()
 		found := findingsAbout(req.Found, rec)
-		o := partition.RewindOptions{Undone: req.Undone, Notes: found.Notes, Guard: req.Guard, Below: found.Below, WithParent: child != nil}
+		o := partition.RewindOptions{Undone: req.Undone, Guard: req.Guard, Below: found.Below, WithParent: child != nil}
 		o.BelowRerunLevel = rd.cfg.formatLevel() < history.RerunLevel
 		o.Search = req.Search && !o.BelowRerunLevel
 		if anew {
@@ -144,5 +144,6 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 		setObstacle(f, err)
 		return nil
 	}
+	f.Obstacle = f.Rewind.RefuseUnnoted(addr.ID, req.Undone)
 	return err
 }

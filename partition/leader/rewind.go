@@ -62,7 +62,7 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	}
 	before := *in.record
-	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes, Guard: r.Guard, Below: found.Below, Job: found.Job, Point: found.Point})
+	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Guard: r.Guard, Below: found.Below, Job: found.Job, Point: found.Point})
 	if errors.Is(err, api.ErrNotRewindable) {
 		l.answer(q, api.StartAnswer{}, err)
 		return nil

@@ -180,7 +180,9 @@ func (rp *Repairs) preview(ctx context.Context, c history.Change, req api.Foreca
 // forecast asks the leader of an instance for the facts from which a preview is made.
 func (rp *Repairs) forecast(ctx context.Context, req api.ForecastRequest) (api.Forecast, error) {
 	f, err := route.Forecast.Invoke(ctx, rp.router, req)
-	f.Rewind.Plan.UpdateObjections()
+	if f.Rewind.Plan.UpdateObjections(); f.Obstacle == "" {
+		f.Obstacle = f.Rewind.RefuseUnnoted(req.Instance.ID, req.Undone)
+	}
 	return f, err
 }
 

@@ -3,7 +3,6 @@ package manage
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // Rewind lets an instance run on from before its failure, or from another step. It returns when that is
@@ -85,24 +83,8 @@ func (rp *Repairs) planRewind(ctx context.Context, job *preview.InJob, ref api.I
 // rewindSource returns what the plan of a rewind reads from other partitions.
 func (rp *Repairs) rewindSource(job *preview.InJob) preview.Source {
 	return preview.Source{
-		Forecast: rp.forecast, Notes: rp.replaySagaNotes,
-		Displacement: rp.queueRefusal, HasSaga: rp.hasSaga, Schedules: rp.flow.ScheduledRuns(), Status: rp.runs.Status, Job: job,
+		Forecast: rp.forecast, Displacement: rp.queueRefusal, HasSaga: rp.hasSaga, Schedules: rp.flow.ScheduledRuns(), Status: rp.runs.Status, Job: job,
 	}
-}
-
-// replaySagaNotes lets the code replay a history of an earlier release. known is false if no code can do that.
-func (rp *Repairs) replaySagaNotes(ctx context.Context, ref api.InstanceRef) (notes history.Notes, known bool, err error) {
-	answer, err := rp.runs.Query(ctx, api.QueryRequest{Instance: ref, Name: history.NotesQuery})
-	if errors.Is(err, contract.ErrUnbound) || errors.Is(err, contract.ErrNoHandler) || answer.Failure != nil {
-		return nil, false, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(answer.Result, &notes)
-	}
-	if err != nil {
-		return nil, false, fmt.Errorf("replay %q to find undone steps: %w", ref.ID, err)
-	}
-	return notes, true, nil
 }
 
 // queueRefusal returns why the queue of a run would not take it back at an age, or "". A newer run may still come

@@ -15,6 +15,9 @@ var retired = regexp.MustCompile(strings.Join([]string{
 	`^cluster/remotecode/testdata/wire\.txt: operations\.Fit$`,
 	// Release 0.6 reads these only for a rewind without a guard.
 	`^cluster/testdata/wire\.txt: forecast\.Rewind\.(Dated|Handled|Interrupted)$`,
+	// Release 0.6 reads the first only without a plan, and sends notes only to a leader that says that it lacks them.
+	`^cluster/testdata/wire\.txt: forecast\.Rewind\.(NeedsRepeats|LacksNotes)$`,
+	`^cluster/testdata/wire\.txt: (forecast|rewind) request\.Found\.Notes\.1$`,
 	// Every task hub parks, and its stored "edition" says so to 0.6. The archives of e2e/olddata have this key.
 	`^cluster/testdata/wire\.txt: .*\.parkNondeterministic$`,
 }, "|"))

@@ -17,7 +17,7 @@ func TestChildrenOfAWorkerKeepTheirIDs(t *testing.T) {
 		"behind a note":         {append(note, action...), 1},
 		"in Go, with an own ID": {note, 0},
 	} {
-		p := NewPast("x", nil)
+		p := NewPast("x")
 		err := p.AddEpisode([]history.Event{{ID: 5, Extra: c.extra, Body: &history.SubOrchestrationInstanceCreated{Name: "refund", Instance: "x:0003"}}})
 		if lost := p.KeptChildren(0); err != nil || len(lost) != c.kept {
 			t.Errorf("%s: %v, %v; want %d", name, lost, err, c.kept)

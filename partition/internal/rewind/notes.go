@@ -1,11 +1,16 @@
 package rewind
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"slices"
 
-// hasAllNotes reports whether the end, or the record of the rules, says that no note is missing.
+	"github.com/reprise-run/reprise/history"
+)
+
+// hasAllNotes reports whether code that writes notes has made the first step or the end, or has recorded its rules.
 func (p *Past) hasAllNotes() bool {
-	last := p.Rows[len(p.Rows)-1]
-	return p.awaitsCanceled || last[len(last)-1].HasNote()
+	last, all := p.Rows[len(p.Rows)-1], p.InDecidedOrder()
+	first := slices.IndexFunc(all, func(d *Decision) bool { return KindOf(d.Body) != "" })
+	return p.awaitsCanceled || last[len(last)-1].HasNote() || first >= 0 && all[first].HasNote()
 }
 
 // MayForgetUndo reports whether the code forgets anything that may be an undo: what it did after the failure, or

@@ -28,7 +28,6 @@ type Past struct {
 	awaitsCanceled bool
 
 	ordered  []*Decision         // see [Past.InDecidedOrder]
-	notes    history.Notes       // those that the rows lack
 	deadline time.Time           // of the run
 	expired  map[int64]*Decision // the first wait that has expired in an episode
 	pauses   []pause
@@ -37,9 +36,9 @@ type Past struct {
 	undoing  map[int32]*Undo // the newest of each saga, by [history.UndoNote].Since
 }
 
-// NewPast returns a history without episodes. notes are those that these will lack.
-func NewPast(first history.ExecutionID, notes history.Notes) *Past {
-	return &Past{Decisions: make(map[int32]*Decision), expired: make(map[int64]*Decision), Execution: first, notes: notes}
+// NewPast returns a history without episodes.
+func NewPast(first history.ExecutionID) *Past {
+	return &Past{Decisions: make(map[int32]*Decision), expired: make(map[int64]*Decision), Execution: first}
 }
 
 // AddEpisode adds the next episode.
@@ -148,7 +147,7 @@ func (p *Past) addNote(e history.Event) error {
 	if d == nil {
 		return nil
 	}
-	note, err := p.NoteOf(e)
+	note, err := e.Note()
 	d.timerName, d.refuses, p.gaveUp = note.Timer, note.Refuses, max(p.gaveUp, note.GaveUp)
 	if note.Undo != nil {
 		p.AddUndo(d, note.Undo)
@@ -157,13 +156,6 @@ func (p *Past) addNote(e history.Event) error {
 		p.addLocal(d, note.Local)
 	}
 	return err
-}
-
-func (p *Past) NoteOf(e history.Event) (history.Note, error) {
-	if !e.HasNote() {
-		e.Extra = p.notes[e.ID]
-	}
-	return e.Note()
 }
 
 // InDecidedOrder returns the decisions in their order. Callers share the slice.

@@ -8,7 +8,7 @@ import (
 
 func TestOnlyTheServersCancellationIsTakenBackAfterAFlood(t *testing.T) {
 	for want, extra := range map[int64][]byte{0: nil, -1: history.Note{Overrun: true}.Extra()} {
-		p := NewPast("x", nil)
+		p := NewPast("x")
 		err := p.AddEpisode([]history.Event{
 			{ID: history.NoID, Body: &history.ExecutionCancelRequested{}, Extra: extra},
 			{Body: &history.ExecutionCompleted{Status: history.Failed, Failure: &history.Failure{Type: history.FailureFlooded}}},

@@ -22,7 +22,7 @@ func TestQueryOfASilentWorkerMayBeRepeated(t *testing.T) {
 			return nil, ctx.Err()
 		}
 		w.mu.Unlock()
-		_, err := w.Query(t.Context(), contract.Inquiry{Query: history.NotesQuery, Execution: contract.EpisodeRequest{
+		_, err := w.Query(t.Context(), contract.Inquiry{Query: history.SagaQuery, Execution: contract.EpisodeRequest{
 			Key: in.key, Name: "joins", Episodes: 1,
 			History: func(context.Context) ([]history.Event, error) { return in.rows[0], nil },
 		}})

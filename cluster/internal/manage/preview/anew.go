@@ -14,11 +14,9 @@ import (
 )
 
 // Anew is [Rewind] for a restart or a fork, which runs under the ID as. Empty: it gets a random one.
-func Anew(ctx context.Context, root api.Forecast, c history.Change, as history.InstanceID, from Source) (_ RewindPlan, err error) {
+func Anew(ctx context.Context, root api.Forecast, c history.Change, as history.InstanceID, from Source) (RewindPlan, error) {
 	t := rewoundTree{search: newSearch(from, c.Undone, c.Guard), action: c.Action, as: as}
-	if t.out.Found, err = t.complete(ctx, t.request(root), &root); err != nil {
-		return RewindPlan{}, err
-	}
+	t.out.Found, t.out.Undone = &api.RewindFindings{Execution: root.Instance.Execution}, root.Rewind.Undone
 	t.plan, t.out.Events = newTreePlan(root.Rewind.Plan), root.Rewind.Events
 	if t.plan.Point == history.PointMissing { // nothing else matters then
 		t.refuse(strings.TrimPrefix(root.Obstacle, notRewindable), objectionsOf(root.Rewind)...)

@@ -29,8 +29,6 @@ type Source struct {
 	Status   func(context.Context, api.StatusRequest) (api.Instance, error)
 	// Job is set if a job asks that chooses points.
 	Job *InJob
-	// Notes returns those that a history lacks. known is false if nobody can tell.
-	Notes func(context.Context, api.InstanceRef) (notes history.Notes, known bool, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, api.Instance, history.QueueAge) (string, error)
 	// HasSaga reports whether the code of an instance has registered an undo, or nobody can tell.
@@ -38,13 +36,6 @@ type Source struct {
 	// Schedules is asked only about a run of a schedule.
 	Schedules scheduled.Runs
 }
-
-// UnknownSteps stands for those of a history that lacks notes, and NoNotes says why that is refused.
-const (
-	UnknownSteps = "steps that are not known"
-	NoNotes      = "the history does not say whether a saga has undone steps, and no running code of this release can replay it; " +
-		"start such code, or check the effects by hand and use --undone keep"
-)
 
 // RewindPlan says what a rewind does to an instance and to those below it.
 type RewindPlan struct {
@@ -150,7 +141,6 @@ type rewoundTree struct {
 	events    int64                  // that were read
 	read      int                    // of sum.Children
 	lastPoint int                    // so many of them must be read, because the last one has a point
-	unchecked bool                   // a history lacks notes, and no code can replay it
 	// These count children by what happens to them.
 	running, purged, refused, reopened int
 	firstRefusal                       string
@@ -196,10 +186,8 @@ func (t *rewoundTree) noteUnnamed() {
 
 var notRewindable = api.ErrNotRewindable.Error() + ": "
 
-func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f api.Forecast) (err error) {
-	if t.out.Found, err = t.complete(ctx, req, &f); err != nil {
-		return err
-	}
+func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f api.Forecast) error {
+	t.out.Found, t.out.Undone = cmp.Or(req.Found, &api.RewindFindings{Execution: f.Instance.Execution}), f.Rewind.Undone
 	t.plan = newTreePlan(f.Rewind.Plan)
 	t.out.Found.Open = !f.Instance.Status.Ended()
 	if t.plan.Point == history.PointMissing || t.lost { // nothing else matters then
@@ -273,7 +261,7 @@ func (t *rewoundTree) guardAlone(in api.Instance) {
 		t.plan.Unused = slices.DeleteFunc(t.plan.Unused, func(d history.Decision) bool { return d.Choice == history.RunAgain && d.Step == in.Name })
 		belowSaga := func(in api.Instance) bool { return in.BelowSaga } // a run stands in for children that it could not tell
 		if slices.ContainsFunc(t.line, belowSaga) && t.choice.Choice() != history.KeepUndone {
-			t.out.Undone = []history.UndoneStep{{Instance: parent, Step: UnknownSteps}}
+			t.out.Undone = []history.UndoneStep{{Instance: parent, Step: history.UnknownSteps}}
 			t.refuse(fmt.Sprintf("it is a part of %q, and a saga above it may have undone steps, or still may; "+
 				"check that their effects are in force; then use --undone keep", parent), history.ObjectionUndone)
 		}
@@ -296,32 +284,6 @@ func (t *rewoundTree) displacement(ctx context.Context, f api.Forecast) (string,
 		return "", nil
 	}
 	return t.from.Displacement(ctx, f.Instance, f.Rewind.QueueAge)
-}
-
-// complete reads a forecast again if its history lacks notes, and adds its undone steps.
-func (t *rewoundTree) complete(ctx context.Context, req api.ForecastRequest, f *api.Forecast) (*api.RewindFindings, error) {
-	if req.Found == nil {
-		req.Found = &api.RewindFindings{Execution: f.Instance.Execution}
-	}
-	if f.Rewind.LacksNotes {
-		notes, known, err := t.from.Notes(ctx, req.Instance)
-		if req.Found.Notes = notes; len(notes) > 0 {
-			*f, err = t.from.Forecast(ctx, req)
-		}
-		if err != nil {
-			return nil, err
-		}
-		t.unchecked = t.unchecked || !known
-		if !known && f.Rewind.NeedsNotes && f.Obstacle == "" && len(f.Rewind.Undone) == 0 && t.choice.Choice() != history.KeepUndone {
-			f.Obstacle, f.Rewind.Undone = NoNotes, []history.UndoneStep{{Instance: req.Instance.ID, Step: UnknownSteps}}
-			if p := f.Rewind.Plan; p != nil {
-				p.Object(history.ObjectionUndone)
-			}
-		}
-	}
-	undone := f.Rewind.Undone
-	t.out.Undone = append(t.out.Undone, undone[:min(len(undone), history.MaxReruns-len(t.out.Undone))]...)
-	return req.Found, nil
 }
 
 func (t *rewoundTree) hasUnread() bool {
@@ -381,23 +343,17 @@ func (t *rewoundTree) addChild(ctx context.Context, req api.ForecastRequest) err
 }
 
 // addFailedChild refuses the whole tree if the child needs a choice, or has a point. If no choice would help, it only fails again.
-// The message of its parent does not bring it the notes that it lacks, so its forecast stays as it is.
 func (t *rewoundTree) addFailedChild(ctx context.Context, req api.ForecastRequest, f api.Forecast) error {
-	id, whole := req.Child.ID, f
+	id, undone := req.Child.ID, f.Rewind.Undone
+	t.out.Undone = append(t.out.Undone, undone[:min(len(undone), history.MaxReruns-len(t.out.Undone))]...)
 	displaced, err := t.displacement(ctx, f)
-	if err == nil {
-		_, err = t.complete(ctx, req, &whole)
-	}
-	switch codes := objectionsOf(whole.Rewind); {
+	switch codes := objectionsOf(f.Rewind); {
 	case err != nil:
 		return err
 	case req.Child.Point != nil && displaced != "":
 		t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, displaced), history.ObjectionDisplaced)
-	case whole.Obstacle != "" && (req.Child.Point != nil || len(whole.Rewind.Undone) > 0 || displaced == "" && (slices.Contains(codes, history.ObjectionRepeats) || slices.Contains(codes, history.ObjectionDecision))):
-		t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, strings.TrimPrefix(whole.Obstacle, notRewindable)), codes...)
-		f = whole
-	case t.choice.Choice() == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone):
-		t.refuse(fmt.Sprintf("an earlier release has undone steps of its sub-orchestration %q; rewind that one first", id), history.ObjectionUndone)
+	case f.Obstacle != "" && (req.Child.Point != nil || len(undone) > 0 || displaced == "" && (slices.Contains(codes, history.ObjectionRepeats) || slices.Contains(codes, history.ObjectionDecision))):
+		t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, strings.TrimPrefix(f.Obstacle, notRewindable)), codes...)
 	case displaced != "" || f.Obstacle != "":
 		t.events += f.Instance.HistoryEvents
 		t.addRefused(id, cmp.Or(displaced, f.Obstacle))

@@ -45,9 +45,6 @@ func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 		s = append(s, rewindways.DroppedText(root.Ref.Hub, t.missed[0]))
 	}
 	s.count(len(t.missed)-1, "1 other sub-orchestration has dropped events, too.", "%d other sub-orchestrations have dropped events, too.")
-	if t.unchecked {
-		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")
-	}
 	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 && !redoes && t.plan.Point != history.PointChosen {
 		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
 	}
