@@ -140,7 +140,9 @@ func TestStepsToCheckOfAnEternalRun(t *testing.T) {
 		}
 		s.dismiss(seen)
 		s.dismiss(s.want("6", 1))
-		s.want("", 0)
+		if kept := s.want("", 1).Earlier[0].ID; kept != replaced {
+			t.Errorf("it keeps the execution %s, want %s, which the restart has replaced", kept, replaced)
+		}
 		wantListedToCheck(t, s.c, 0, false)
 		if err := s.c.DismissChecks(t.Context(), "s", time.Time{}); !errors.Is(err, client.ErrInvalid) {
 			t.Errorf("without a time: %v", err)
