@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // Previewer says what the rewind of one orchestration would do, and which others a job leaves to it.
@@ -17,8 +16,7 @@ type Previewer func(context.Context, history.InstanceID) (_ history.Preview, cov
 // Count previews the rewind of the first limit orchestrations of a list, and sums the plans up. The guard is that of
 // the rewinds.
 func Count(ctx context.Context, list iter.Seq2[*api.Instance, error], of Previewer, guard *history.Guard, limit int64) (api.RewindSummary, error) {
-	n := counter{previewOf: of, guard: guard, todo: make(map[history.InstanceID]history.InstanceID), planned: make(map[history.InstanceID]bool)}
-	n.kept, n.searched = make(map[history.InstanceID]bool), make(map[history.InstanceID]bool)
+	n := counter{previewOf: of, guard: guard, todo: make(map[history.InstanceID]history.InstanceID), covered: make(map[history.InstanceID]bool)}
 	var children []history.InstanceID // only they are held, because lists have them before their parents
 	for in, err := range list {
 		if err != nil {
@@ -48,9 +46,8 @@ type counter struct {
 	previewOf Previewer
 	guard     *history.Guard
 	todo      map[history.InstanceID]history.InstanceID // with their parents
-	// planned has the runs that other plans cover, and kept those that accepted plans keep failed.
-	planned, kept map[history.InstanceID]bool
-	searched      map[history.InstanceID]bool // a plan above has looked for the point in them, and found none
+	// covered has the runs that the job leaves to other rewinds: true if these have a point, false if they have looked in vain.
+	covered map[history.InstanceID]bool
 }
 
 // visit counts an instance after its parent, whose plan may include it.
@@ -63,37 +60,27 @@ func (n *counter) visit(ctx context.Context, id history.InstanceID) error {
 	if err := n.visit(ctx, parent); err != nil {
 		return err
 	}
-	if n.searched[id] {
-		n.Missing++
-		return nil
-	}
-	if n.planned[id] {
+	switch hasPoint, covered := n.covered[id]; {
+	case hasPoint:
 		n.WithParent++
-		return nil
-	}
-	if err := n.preview(ctx, id); !errors.Is(err, api.ErrNotFound) { // otherwise it was purged meanwhile
-		return err
+	case covered:
+		n.Missing++
+	default:
+		return n.preview(ctx, id)
 	}
 	return nil
 }
 
 func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 	p, covered, err := n.previewOf(ctx, id)
-	if err != nil {
-		return err
-	}
-	if n.kept[id] && p.Plan != nil && (len(p.Plan.Objections) == 0 || rewindways.Above(p.Plan) != nil) {
-		n.WithParent++
+	if errors.Is(err, api.ErrNotFound) { // it was purged meanwhile
 		return nil
+	} else if err != nil {
+		return err
 	}
 	n.add(id, p, n.guard)
 	for _, other := range covered {
-		n.planned[other], n.searched[other] = true, p.Plan != nil && p.Plan.Point == history.PointMissing
-	}
-	if p.Plan != nil && p.Plan.Guarded && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p) {
-		for _, child := range rewindways.KeptFailed(p.Plan) {
-			n.kept[child] = true
-		}
+		n.covered[other] = p.Plan == nil || p.Plan.Point != history.PointMissing
 	}
 	return nil
 }

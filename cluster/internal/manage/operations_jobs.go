@@ -91,7 +91,7 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 				return one, nil, err
 			}
 			plan, err := rp.planRewind(ctx, rp.inJob(r.ID, r.Hub, r.Change, &r.Filter), ref, r.Change.Undone, r.Change.Guard)
-			return plan.Preview, append(plan.Reached, plan.Covered...), err
+			return plan.Preview, slices.Concat(plan.Reached, plan.KeptFailed, plan.Covered), err
 		}, r.Change.Guard, maxPlans)
 		if err != nil {
 			return p, err

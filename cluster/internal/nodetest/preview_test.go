@@ -241,7 +241,8 @@ func TestPreviewOfChildrenThatAreNotRewound(t *testing.T) {
 		}
 		w.preview("parent of locked", rewind, "fails again", "critical section")
 		child := string(w.preview("parent", rewind).RunsAgain[0].Instance)
-		w.preview(child, rewind, `parent "parent" does not get`)
+		w.preview(child, rewind, `a part of "parent"`)
+		w.preview(child, history.Change{Action: history.Rewind, Guard: decide(history.RunAgain, scene.Name())}, `parent "parent" does not get`)
 		w.must(w.do(child, history.Purge))
 		w.preview("parent", rewind, "does not exist", "--allow-repeats")
 		rewind.Undone = allowRepeats
