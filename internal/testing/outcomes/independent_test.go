@@ -11,6 +11,9 @@ func mapped(steps ...Step) Step { return Step{Do: Parallel, With: features{Mappe
 
 func joined(steps ...Step) Step { return Step{Do: Parallel, With: features{Joined}, Steps: steps} }
 
+// fallsBackInItem fails in another item. A step after the Map would overtake the first one, whatever its fallback does.
+var fallsBackInItem = repaired(RewindFrom, mapped(block(Fallback, pay(Down), pay()), pay(Down)))
+
 // TestIndependentSteps says where a declaration spares the operator a decision, and where it must not.
 func TestIndependentSteps(t *testing.T) {
 	limited := func(steps ...Step) Step { return Step{Do: Parallel, With: features{Mapped, TwoAtOnce}, Steps: steps} }
@@ -29,9 +32,9 @@ func TestIndependentSteps(t *testing.T) {
 		{"nested", repaired(Rewind, mapped(limited(pay(Down), pay(), pay()), joined(pay(Down), pay()), pay())), runs},
 		{"All", repaired(Rewind, joined(pay(Down), pay(), pay(Down))), runs},
 		{"a step that is no argument of All", repaired(Rewind, joined(pay(Down), block(Sequence, step(Check, Slow), pay()))), runsAgain},
-		{"a fallback in an item", repaired(RewindFrom, mapped(fallback, pay()), pay(Down)), keepsFailure},
-		{"a hedge in an item", repaired(RewindFrom, mapped(hedge, pay()), pay(Down)), keepsFailure},
-		{"a fallback in a nested item", repaired(RewindFrom, mapped(mapped(fallback, pay()), pay()), pay(Down)), keepsFailure},
+		{"a fallback in an item", fallsBackInItem, keepsFailure},
+		{"a hedge in an item", repaired(RewindFrom, mapped(hedge, pay(Down))), keepsFailure},
+		{"a fallback in a nested item", repaired(RewindFrom, mapped(mapped(fallback, pay()), pay(Down))), keepsFailure},
 		{"a fallback for an argument", repaired(RewindFrom, joined(fallback, pay()), pay(Down)), keepsFailure},
 		{"a fallback for a Map", repaired(RewindFrom, block(Fallback, mapped(pay(Down), pay()), pay()), pay(Down)), keepsFailure},
 		{"a Map as a fallback", repaired(RewindFrom, block(Fallback, mapped(pay(Down)), mapped(pay(), pay())), pay(Down)), keepsFailure},

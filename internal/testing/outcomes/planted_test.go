@@ -101,8 +101,8 @@ var bugs = []plantedBug{
 		"stopTimers() error {", "stopTimers() error { if BUG { return nil }", []Rule{fallbackStands}, features{Guarded, OldRules, ReadsCode}},
 	{"an overtaken step needs no decision", "partition/internal/rewind/overtaken.go",
 		"m.overtaken = m.Again &&", "m.overtaken = !BUG && m.Again &&", []Rule{fallbackStands}, features{Hedge}},
-	{"the steps of one item are independent", "partition/internal/rewind/overtaken.go",
-		"|| g.items[items[0].Index].overtake(", "|| !BUG && g.items[items[0].Index].overtake(", []Rule{fallbackStands, refundStands}, features{Mapped}},
+	{splitsItem, "partition/internal/rewind/overtaken.go",
+		"|| g.items[items[0].Index].overtake(", "|| !BUG && g.items[items[0].Index].overtake(", []Rule{fallbackStands, refundStands}, features{Guarded, OwnNames}},
 	{"a local activity passes the gate", "engine/localapproval.go",
 		"localApproval{required: required}", "localApproval{required: required && !BUG}", []Rule{fallbackStands, refundStands, callActsOnce}, features{Guarded, Local}},
 	{"a run ends with unclaimed steps", "partition/guardpark.go",
@@ -173,6 +173,7 @@ const (
 	restartsChild = "a purged child starts anew"
 	forgetsLock   = "a rewind goes back into a critical section"
 	resendsCall   = "a rewind sends an unanswered call again"
+	splitsItem    = "the steps of one item are independent"
 
 	keepsKey         = "a redone step keeps its key"
 	redoesLater      = "a step after a redone one is not claimed"
@@ -192,8 +193,8 @@ var programForBug = map[string]Program{
 	passesNewStep: changesInput, restartsChild: losesChild, runsTimers: hedgeWaits, forgetsLock: failsInSection, resendsCall: leavesACall,
 	holdsBackground: sleepsAfterTheReturn(Background), holdsHandler: sleepsAfterTheReturn(Handler),
 	keepsKey: approvesASummary, redoesLater: approvesASummary, deliversDropped: approvesASummary, asksForNoMessage: approvesASummary,
-	rekeysRunning: interruptsAPayment,
-	hidesFailure:  forgetsAFailure, hidesRefusal: apologizesLate,
+	rekeysRunning: interruptsAPayment, splitsItem: fallsBackInItem,
+	hidesFailure: forgetsAFailure, hidesRefusal: apologizesLate,
 }
 
 // TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.
