@@ -118,7 +118,8 @@ func (o *order) choosePoint(root reprise.InstanceID, r Repair, all []point) (nam
 	fitting := slices.DeleteFunc(slices.Clone(all), func(p point) bool {
 		switch r.Do {
 		case Interrupt: // the history grows meanwhile, and a continue-as-new gives the numbers to other steps
-			return p.succeeded.IsZero() || !hasOwnName(p) && (p.instance != root || o.program.has(Continue))
+			movesOn := p.instance != root && o.steps.inRetriedChild(p.path) // its name may by then mean the step of a later try
+			return p.succeeded.IsZero() || movesOn || !hasOwnName(p) && (p.instance != root || o.program.has(Continue))
 		case RerunWithParents, RerunChild:
 			return p.instance == root
 		case Rerun:
@@ -309,7 +310,7 @@ func (j judge) reruns() {
 			j.complain(callActsOnce, "a restart or a fork without the flag has undone %s", b.receipt)
 		}
 		for _, a := range j.effects[:i] {
-			if a.Path != b.Path || a.part != b.part || a.life == b.life || a.void || j.recalled(a, b.life) || j.inRetriedChild(a.Path) {
+			if a.Path != b.Path || a.part != b.part || a.life == b.life || a.void || j.recalled(a, b.life) || j.steps.inRetriedChild(a.Path) {
 				continue
 			}
 			if anew := j.startedAnew(a.life, b.life); anew && !j.repeatsAllowed(a.life, b.life) || !anew && a.instance != b.instance {
@@ -320,8 +321,8 @@ func (j judge) reruns() {
 }
 
 // inRetriedChild reports whether the code itself may run a step in several instances.
-func (j judge) inRetriedChild(path string) bool {
-	for _, s := range j.steps {
+func (t tree) inRetriedChild(path string) bool {
+	for _, s := range t {
 		if s.Do == Child && s.has(Retry, RetryWith) && under(path, s.Path) {
 			return true
 		}

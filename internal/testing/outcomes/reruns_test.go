@@ -2,7 +2,10 @@
 
 package outcomes
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func rerunOf(r Repair, steps ...Step) Program { return Program{Steps: steps, Then: []Repair{r}} }
 
@@ -82,5 +85,16 @@ func TestRerunFindsAStepInAChild(t *testing.T) {
 	p := rerunOf(Repair{Rerun, 1}, block(Child, pay(), pay()), pay())
 	if got := check(t, Case{With: features{Reruns, OwnNames}, Programs: []Program{p}}).Rewinds[0]; got[namedInChild] != 1 || got[ranOn] != 1 {
 		t.Errorf("got %v", got)
+	}
+}
+
+// The next try may have the step by the time of the rewind. The operator would then write off the wrong result.
+func TestOperatorNamesNoTryOfARunningChild(t *testing.T) {
+	o := &order{name: "p0", steps: tree{"p0.0": {Do: Child, With: features{Retry}, Path: "p0.0"}}}
+	inTry := point{stepOfRun: stepOfRun{"try", "p0.0.0"}, name: ownActivity("p0.0.0").Name(), succeeded: time.Now()}
+	for do, want := range map[Feature]int{Interrupt: 0, Rerun: 1} {
+		if named, _, _ := o.choosePoint("p0", Repair{Do: do}, []point{inTry}); len(named) != want {
+			t.Errorf("%s names %v, want %d steps", do, named, want)
+		}
 	}
 }
