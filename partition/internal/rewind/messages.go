@@ -38,7 +38,7 @@ func (p *Past) messagesAfter(s step, fn func(row int64, e history.Event)) {
 			}
 			u, ok := history.UntakenOf(e)
 			afterRewind := ok && int64(row) >= p.forkedIn && !rewound.IsZero()
-			if ok && int64(row) > s.first().Row || afterRewind && (!e.Time.Before(since) || !e.Time.After(rewound) && choiceFor(u, decided) != "") {
+			if ok && int64(row) > s.first().Row || afterRewind && (!since.After(rewound) && !e.Time.Before(since) || !e.Time.After(rewound) && choiceFor(u, decided) != "") {
 				fn(int64(row), e)
 			}
 		}
