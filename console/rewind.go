@@ -90,11 +90,14 @@ func wayButton(given, c history.Change) string {
 	adds := func(choice history.Choice) bool {
 		return slices.ContainsFunc(c.Guard.Decisions, func(d history.Decision) bool { return d.Choice == choice && !given.Guard.Has(choice, d.Step) })
 	}
-	if adds(history.RunAgain) {
-		text += " it alone"
-	}
 	if c.Guard.WithParents && !given.Guard.WithParents {
 		text += " with the runs above"
+		if all := c.Guard.Decisions; len(all) > len(given.Guard.Decisions) { // there is such a way for each decision
+			last := all[len(all)-1]
+			return fmt.Sprintf("%s; “%s”: %s", text, last.Step, choiceButtons[last.Choice])
+		}
+	} else if adds(history.RunAgain) {
+		text += " it alone"
 	}
 	if c.Guard.From != given.Guard.From {
 		text += " from step " + c.Guard.From

@@ -93,6 +93,17 @@ func TestSecondRewindKeepsAnEarlierApproval(t *testing.T) {
 	})
 }
 
+func TestAMessageIsDecidedBeforeAPaymentCanBeIgnored(t *testing.T) {
+	withClaims(t, func(s *site, _ func(history.InstanceID)) {
+		for _, view := range []string{claims + "&from=ask", "act?hub=shop&action=rewind&id=claim-1&from=ask"} {
+			if page := s.ask(view, nil).Body.String(); strings.Contains(page, "ignore=pay") {
+				t.Errorf("%s offers to ignore the payment", view)
+			}
+			s.dialog(s.clickOn(view, "Drop it"), "ignore=pay")
+		}
+	})
+}
+
 func TestRewindWithParentsLeadsToTheTop(t *testing.T) {
 	withClaims(t, func(s *site, _ func(history.InstanceID)) {
 		w := s.ask("act", s.dialog("action=rewind&id=claim-1-archive&from=store&with-parents=true", ""))

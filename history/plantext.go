@@ -49,7 +49,7 @@ func (s PlannedStep) PlanText() string {
 
 var replyTexts = map[StepReason]string{
 	ReasonSameInput:  "may get another reply, of which its caller does not hear",
-	ReasonUnclaimed:  "needs your decision, unless the code gives the same reply",
+	ReasonUnclaimed:  "is kept if the code gives the same reply; else the run parks",
 	ReasonOtherInput: "needs your decision: the code now gives another reply",
 }
 
@@ -74,7 +74,7 @@ var reasonTexts = map[StepReason]string{
 	ReasonDelivered:  "is delivered again",
 	ReasonDropped:    "is dropped",
 
-	ReasonUnclaimed:  "needs your decision, unless the code asks for it again",
+	ReasonUnclaimed:  "is kept if the code asks for it again; else the run parks",
 	ReasonOtherInput: "needs your decision: the code now asks with another input",
 	ReasonOvertaken:  "needs your decision: a later step may have replaced it",
 	ReasonActed:      "needs your decision: it may have acted, and would act again",

@@ -168,7 +168,7 @@ func TestGuardedBulkRewind(t *testing.T) {
 	s := newOutage(t)
 	s.fail("apology1", "apology2", "own1")
 	s.says(cli.ExitOK, "now", `2 × orchestrator "order" has failed`, `1 × orchestrator "order" has failed`, "Filter --status failed --name order --failure")
-	s.says(cli.ExitOK, "rewind --failure ship --dry-run", "2 mail completed needs your decision", "--ignore mail")
+	s.says(cli.ExitOK, "rewind --failure ship --dry-run", "2 mail completed is kept if", "--ignore mail")
 	s.says(cli.ExitRefused, "rewind --failure ship --from nothing --yes", "none of them has that step", "!Done")
 	s.says(cli.ExitRefused, "rewind --failure ship --yes", "Nothing would change", "--keep-failure ship", "!Done")
 	s.says(cli.ExitDecision, "rewind --failure ship --run-again ship --yes", "2 of them are parked", "--waits-for decision", "--changed-after")

@@ -253,8 +253,13 @@ func (w Way) Decisions(p *history.Plan) (all []Way) {
 		return nil
 	}
 	offered := w.Change.Guard
+	// A message must be decided first. Beside it, the offer to ignore a payment would look like another way to do that.
+	forMessage := slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonMessage })
 	for _, choice := range safestFirst {
 		for _, s := range p.Steps {
+			if forMessage && s.Reason != history.ReasonMessage && s.Reason != history.ReasonOvertaken {
+				continue
+			}
 			if !slices.Contains(s.Choices, choice) || offered.Has(choice, s.Name) || offered.Chooses(choice, s.Number, s.Name) || len(all) == maxDecisions {
 				continue
 			}

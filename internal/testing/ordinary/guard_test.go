@@ -113,7 +113,7 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 		}, plan: `failed-step
 1 pay | completed | keeps its result
 2 ship | failed: unavailable | needs your decision: a later step may have replaced it
-3 mail | completed after #2 | needs your decision, unless the code asks for it again`},
+3 mail | completed after #2 | is kept if the code asks for it again; else the run parks`},
 		"an ignored step keeps its result": {code: apologize, rewinds: []rewound{
 			{"unrepaired ignore=mail", "Failed", "mail:sorry pay:A"},
 			{"", "refused: ship overtaken", "mail:sorry pay:A"},
