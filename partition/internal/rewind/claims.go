@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/klauspost/compress/s2"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -73,17 +72,13 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 func (c *Claims) setField(codec *pack.Codec, set *[]byte) {
 	stored := *set
 	if codec.R == nil && c.compresses && len(stored) > 256 {
-		stored = append([]byte{0}, s2.Encode(nil, stored)...)
+		stored = compress(stored)
 	}
 	if pack.Binary(codec, &stored); codec.R == nil {
 		return
 	}
 	if *set = stored; len(stored) > 0 && stored[0] == 0 {
-		size, err := s2.DecodedLen(stored[1:])
-		if c.compresses = true; err == nil && size <= rows.MaxBytes {
-			*set, err = s2.Decode(nil, stored[1:])
-		}
-		if err != nil || size > rows.MaxBytes {
+		if *set, c.compresses = expand(stored), true; *set == nil {
 			codec.R.Fail("invalid set of unclaimed steps")
 		}
 	}

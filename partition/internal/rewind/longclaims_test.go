@@ -1,6 +1,8 @@
 package rewind
 
 import (
+	"bytes"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
@@ -35,5 +37,21 @@ func TestLongClaimsAreStoredBriefly(t *testing.T) {
 	}
 	if !c.AllClaimed() {
 		t.Error("steps are left")
+	}
+}
+
+func TestCompressedSetsAreExpanded(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 300 {
+		set, period, noise := make([]byte, 257+rng.IntN(3000)), 1+rng.IntN(80), 1+rng.IntN(500)
+		for i := range set {
+			if set[i] = byte(rng.Uint32()); i >= period && rng.IntN(noise) > 0 {
+				set[i] = set[i-period]
+			}
+		}
+		stored := compress(set)
+		if !bytes.Equal(expand(stored), set) || bytes.Equal(expand(stored[:rng.IntN(len(stored))]), set) {
+			t.Fatalf("%x is stored as %x", set, stored)
+		}
 	}
 }
