@@ -114,13 +114,13 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 	}
 	t.noteUnnamed()
 	p := t.out
-	p.Plan = &t.plan.Plan
+	p.Plan, p.Incomplete = &t.plan.Plan, p.Incomplete || t.unread != ""
 	if p.Refusal != "" {
 		p.Preview = withShortRefusal(p.Preview, p.Found.Refusal)
 		return p, nil
 	}
 	if t.action != history.Rewind {
-		p.Consequences, p.Incomplete = t.consequencesAnew(root.Instance), t.unread != ""
+		p.Consequences = t.consequencesAnew(root.Instance)
 		return p, nil
 	}
 	p.Consequences, p.RunsAgain, p.MoreRunAgain = t.consequences(root.Instance), t.sum.Reruns, t.sum.Activities-len(t.sum.Reruns)
