@@ -130,6 +130,54 @@ func TestRerunAsksAboutAnApprovalInALaterChild(t *testing.T) {
 	})
 }
 
+// The plan has no line for the child, or its history does not show the approval.
+func TestRerunAsksAboutAHiddenApprovalInALaterChild(t *testing.T) {
+	review := reprise.NewOrchestrator[bool, string]("review")
+	for how, name := range map[string]string{"unlisted": "approve", "continued": "review", "purged": "review", "suspended": "review"} {
+		t.Run(how, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+					reprise.Bind(r, review, func(o *reprise.Orchestration, byHand bool) (string, error) {
+						if !byHand {
+							return "ok", nil
+						}
+						answer, err := approval(o)
+						if err == nil && how == "continued" {
+							err = review.ContinueAsNew(o, false)
+						}
+						return answer, err
+					})
+					return startInNode(t, r, opts...)
+				}, summarize(func(o *reprise.Orchestration) (string, error) {
+					for i := 0; how == "unlisted" && i < history.MaxPlannedSteps; i++ {
+						if _, err := review.Call(o, false); err != nil {
+							return "", err
+						}
+					}
+					return review.Call(o, true, reprise.ChildID("reviewer"))
+				}))
+				c, ctx, status, sent := d.Client(), t.Context(), "2", "send(2)"
+				d.is(d.start(), "Running", "pay(a) ask(q)")
+				if how == "suspended" {
+					succeeds(t, c.Suspend(ctx, "reviewer", "audit"))
+					status, sent = "Running", ""
+				}
+				d.is(client.Raise(ctx, c, "reviewer", bureauApprove, "ok"), status, sent)
+				if how == "purged" {
+					_, err := c.Purge(ctx, "reviewer")
+					succeeds(t, err)
+				}
+				d.refuses("ask ignore send", "--deliver "+name, status)
+				if err := d.rewind("ask ignore send deliver " + name); how == "suspended" {
+					d.is(err, "Running", "ask(q)")
+				} else {
+					d.is(err, "4", "ask(q) send(4)")
+				}
+			})
+		})
+	}
+}
+
 // A webhook that is delivered again is still the approval of the old result.
 func TestDroppedApprovalDoesNotReturnWithItsMessageID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -137,6 +137,7 @@ type rewoundTree struct {
 
 	out       RewindPlan
 	plan      treePlan
+	later     laterChildren
 	sum       history.RewindForecast // its lists have the same bounds as for one instance
 	events    int64                  // that were read
 	read      int                    // of sum.Children
@@ -387,6 +388,9 @@ func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
 
 func (t *rewoundTree) addRewound(f api.Forecast, conditional bool) {
 	one, sum := f.Rewind, &t.sum
+	if t.action == history.Rewind {
+		t.noteLaterChildren(one)
+	}
 	t.events += f.Instance.HistoryEvents
 	if f.Instance.HasDroppedEvents {
 		t.missed = append(t.missed, f.Instance.Ref.ID)
