@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -11,9 +12,12 @@ import (
 
 // keepDecisions keeps the decisions that the history loses, and the local activities that the guard must recognize.
 func (w *rewinding) keepDecisions() error {
+	if err := w.forgetFiredTimers(); err != nil {
+		return err
+	}
 	inline := w.inlineBytes()
 	for _, d := range w.Past.InDecidedOrder() {
-		if d.Row < w.Cut && (d.Local == nil || !w.MayBeRetried(d)) || d.Skipped || d.Void {
+		if d.Row < w.Cut && (d.Local == nil || !w.MayBeRetried(d)) || d.Skipped || d.Void || d.BeginsAgain {
 			continue
 		}
 		if prefix, k := w.keptRow(d); prefix != nil {
@@ -38,20 +42,50 @@ func (w *rewinding) keepDecisions() error {
 	return w.keepReplies(inline)
 }
 
-// keepUnfiredTimers keeps an empty row for each lost timer that has not fired, if a later one with its
-// duration has. Timers take these rows in order, so the earlier one would otherwise fire at once.
+// forgetFiredTimers deletes the timers that earlier rewinds have kept, if a step is redone. The code has not got to them,
+// so they come after that step.
+func (w *rewinding) forgetFiredTimers() error {
+	if !w.Redoes() || w.r.Kept == 0 {
+		return nil
+	}
+	var fired [][]byte
+	table := rows.Key(w.a, TableKept, 0)
+	err := rows.ScanWhole(w, rows.KeptPrefix(w.a, pointsGroup+1), rows.PrefixEnd(table), func(key, value []byte, _ int) (bool, error) {
+		if binary.BigEndian.Uint64(key[len(table):])%2 == 0 {
+			return true, nil
+		}
+		k, err := decodeKept(value)
+		if err != nil || len(k.Outcome) == 0 {
+			return true, err
+		}
+		outcome, err := rows.DecodeEvent(k.Outcome)
+		if err == nil && outcome.Body.Kind() == history.KindTimerFired {
+			fired = append(fired, slices.Clone(key))
+		}
+		return true, err
+	})
+	for _, key := range fired {
+		if err == nil {
+			err = deleteKept(w, w.r, key)
+		}
+	}
+	return err
+}
+
+// keepUnfiredTimers keeps an empty row for each lost timer that has not fired or begins again, if a later one with its
+// duration stays fired. Timers take these rows in order, so the earlier one would otherwise fire at once.
 func (w *rewinding) keepUnfiredTimers(inline int) error {
 	fired := make(map[uint64]bool)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
 		if d.Row < w.Cut {
 			break
 		}
-		if d.Body.Kind() != history.KindTimerCreated || d.Skipped || d.Void {
+		if d.Body.Kind() != history.KindTimerCreated || d.Void {
 			continue
 		}
 		switch same, ok := sameness(d.Event, w.Past.Rows[d.Row][0].Time); {
 		case !ok:
-		case d.Outcome != nil:
+		case d.Outcome != nil && !d.BeginsAgain:
 			fired[same] = true
 		case fired[same]:
 			if err := keepBeside(w, w.r, rows.KeptPrefix(w.a, same), d.ID, kept{}, inline); err != nil {

@@ -46,7 +46,8 @@ func TestRerunFromARelease(t *testing.T) {
 				d.is(nil, "123", "ask(b) ask(c)")
 				d.plans("release:v3", "missing[from] ask:result-kept timer:stays-expired ask:result-kept ask:result-kept")
 				d.is(d.rewind("release:v2"), "143", "ask(b)")
-				d.is(d.rewind("release:test"), "543", "ask(a)")
+				d.is(d.rewind("release:test"), "Running", "ask(a)")
+				d.after(time.Hour, "543", "")
 			})
 		})
 	}

@@ -124,8 +124,9 @@ func TestRerunOfARunThatHasLeftAnEventUnread(t *testing.T) {
 		d.is(d.start(), "Running", "ask(q)")
 		d.is(d.approve(), "1", "")
 		time.Sleep(2 * time.Hour) // simulated
-		d.plans("ask", "chosen[decision] ask:new-key timer:stays-expired approve:message")
-		d.is(d.rewind("ask drop approve"), "2", "ask(q)")
+		d.plans("ask", "chosen[decision] ask:new-key timer:waits-again approve:message")
+		d.is(d.rewind("ask drop approve"), "Running", "ask(q)")
+		d.is(nil, "2", "")
 		var kinds []history.UnhandledKind
 		for item, err := range d.Client().Unhandled(t.Context(), history.UnhandledFilter{}) {
 			succeeds(t, err)

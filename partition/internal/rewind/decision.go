@@ -27,6 +27,7 @@ type Decision struct {
 	Tries       *Tries // of an activity; see joinTries
 	notedKey    string // see [history.Note].Key
 	Skipped     bool   // it does not run again, because another try has the result; see skipRetried
+	BeginsAgain bool   // it is a timer that has fired, and starts from zero; see markWaits
 
 	DecidedBy history.ExecutionID // unlike execution, a fork does not change it
 	Local     *LocalCall          // to which it belongs

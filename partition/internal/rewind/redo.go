@@ -33,11 +33,31 @@ func (w *Plan) MarkRedone() {
 			w.redone = append(w.redone, s)
 		}
 	}
-	for _, d := range w.Past.Decisions { // a time limit that fired at once would beat the step
-		if d.Body.Kind() == history.KindTimerCreated && d.Row >= w.Cut {
-			begun := sort.Search(len(w.redone), func(i int) bool { return w.redone[i].first().Row >= d.OutcomeRow })
-			d.Skipped = d.Skipped || d.Row < until[begun]
+	if w.Redoes() {
+		w.markWaits(until)
+	}
+}
+
+// Redoes reports whether a step runs again although it has succeeded, or a child goes back.
+func (w *Plan) Redoes() bool { return len(w.redone) > 0 }
+
+// markWaits sets [Decision].BeginsAgain. If a timer fired at once, it would beat a redone step, or leave nobody the time to
+// answer the new result. No history tells such a window from a plain sleep, so only the operator can keep a later one
+// expired: by its name, or by keeping the failure of a step that it has canceled.
+func (w *Plan) markWaits(until []int64) {
+	limits := make(map[*Decision]bool)
+	for _, d := range w.Past.Decisions {
+		if d.IsWork() && !d.HasResult() && w.keepsFailure(d) {
+			limits[w.Past.expired[max(d.CanceledRow, d.askedRow)]] = true
 		}
+	}
+	for _, d := range w.Past.Decisions {
+		if !d.hasExpired() || d.Row < w.Cut || d.Body.(*history.TimerCreated).FireAt.Equal(w.Past.deadline) {
+			continue
+		}
+		begun := sort.Search(len(w.redone), func(i int) bool { return w.redone[i].first().Row >= d.OutcomeRow })
+		stays := limits[d] || w.Guard.Has(history.KeepResult, step{d}.name())
+		d.BeginsAgain = d.Row < until[begun] || begun > 0 && !stays
 	}
 }
 

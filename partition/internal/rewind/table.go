@@ -49,7 +49,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 			line.Fate, line.Reason = history.FateDecide, reason
 		case m.Again && w.reruns(s) && !m.KeepsFailure(w.Guard) && !m.IsForgottenUndo():
 			line = waits.Held(m, m.NeedsDecision(w.Guard))
-		case d == w.WaitsAgain:
+		case d == w.WaitsAgain, d.BeginsAgain:
 			line.Fate, line.Reason = history.FateRun, history.ReasonWaitsAgain
 		case m.MustBeClaimed(w.Guard) && s.mayHaveActed() && !forgotten[d.ID]:
 			line = m.Unclaimed()
@@ -214,7 +214,7 @@ func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision
 				return named && d.Choice == history.Ignore
 			}
 			if d.Choice == history.Ignore || d.Choice == history.KeepResult {
-				return named && m.InForce
+				return named && (m.InForce || d.Choice == history.KeepResult && m.Step.Kind == history.StepWait)
 			}
 			return named && m.Step.Before != history.WasCompleted && (m.Step.Before != history.WasNotAsked || m.Again)
 		}
