@@ -181,7 +181,8 @@ func TestGuardedBulkRewind(t *testing.T) {
 func TestAJobWithARefusedRunHasFailed(t *testing.T) {
 	s := newOutage(t)
 	s.fail("wires1", "declined1")
-	s.says(cli.ExitOK, "rewind --name order --dry-run", "would rewind 1 orchestrations", "1 of them would be refused. For example, wires1: ")
+	s.says(cli.ExitOK, "rewind --name order --dry-run", "would rewind 1 of the 2 orchestrations that match",
+		"In all, 2 match the filters. The numbers below count among all of them.", "1 of them would be refused. For example, wires1: ")
 	s.says(cli.ExitEnded, "rewind --name order --yes", "1 of them would be refused", "Status Failed", "Done 1", "!at least",
 		"wires1: the instance cannot be rewound", "steps to decide in wires1", "1 of 2 orchestrations could not be changed")
 	s.says(cli.ExitOK, "job list", "rewind Failed")

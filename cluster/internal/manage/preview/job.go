@@ -79,6 +79,7 @@ func (s *consequences) ofFailures(counts map[string]int64) {
 func (s *consequences) ofRewinds(f JobFacts) {
 	n, partly := f.Rewinds, f.Matched > f.Rewinds.Checked
 	s.addIf(partly, "The numbers below are those of the newest %d.", n.Checked)
+	s.addIf(!partly && f.Changes() < f.Matched, "In all, %d match the filters. The numbers below count among all of them.", f.Matched)
 	s.ofGuard(f.Change.Guard, n.Plan())
 	s.addIf(n.Missing > 0, "%d of them would be skipped, because they have no such step, or have gone back to it before.", n.Missing)
 	s.addIf(n.Stops > 0, "%d of them have not ended, and would be stopped first. Their running steps count as unknown.", n.Stops)

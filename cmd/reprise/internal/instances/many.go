@@ -248,7 +248,11 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	if err := printList(p.Stdout, page.Instances, f, len(f.Where) > 0); err != nil {
 		return err
 	}
-	p.Note("would %s %d orchestrations; nothing was changed", action, job.Changes())
+	if changes := job.Changes(); changes < total {
+		p.Note("would %s %d of the %d orchestrations that match; nothing was changed", action, changes, total)
+	} else {
+		p.Note("would %s %d orchestrations; nothing was changed", action, changes)
+	}
 	if job.Refusal != "" {
 		p.Note("%s", job.Refusal)
 	}
