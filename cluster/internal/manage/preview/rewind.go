@@ -86,7 +86,7 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 		}
 	}
 	if t.action == history.Rewind && t.out.Refusal == "" {
-		if err := t.checkLaterChildren(ctx, req.Instance.Hub); err != nil {
+		if err := errors.Join(t.checkLaterChildren(ctx, req.Instance.Hub), t.checkChosenIDs(ctx, req.Instance.Hub)); err != nil {
 			return RewindPlan{}, err
 		}
 	}
