@@ -116,7 +116,14 @@ func (ep *episodes) startReady() error {
 		if ep.startQueries(in) {
 			continue
 		}
+		before := ep.state.open.size()
 		if err := ep.startTurn(in, ep.workerLines.lineFor(in)); err != nil {
+			return err
+		}
+		if ep.state.open.size() == before { // otherwise it was parked or stored, and so may any number of others
+			continue
+		}
+		if err := ep.proposeIfFull(); err != nil || ep.logBusy() {
 			return err
 		}
 	}
