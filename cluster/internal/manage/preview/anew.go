@@ -32,10 +32,13 @@ func Anew(ctx context.Context, root api.Forecast, c history.Change, as history.I
 	case root.Rewind.Plan == nil:
 		t.addUnplanned(root)
 	}
+	if err := t.askSchedule(ctx, root.Instance); err != nil { // first, because it may object to what no flag overcomes
+		return RewindPlan{}, err
+	}
 	if root.Obstacle != "" {
 		t.refuse(strings.TrimPrefix(root.Obstacle, notRewindable), objectionsOf(root.Rewind)...)
 	}
-	if err := errors.Join(t.askSchedule(ctx, root.Instance), t.checkShared(ctx, root)); err != nil {
+	if err := t.checkShared(ctx, root); err != nil {
 		return RewindPlan{}, err
 	}
 	t.addRewound(root, false)
