@@ -17,8 +17,15 @@ type Job = api.Job
 // JobOption configures [Client.StartJob].
 type JobOption func(*api.JobParams)
 
-// RepeatAllSteps is [AllowRepeats] for a job. Without it, a run counts as failed if its restart would repeat a step.
-func RepeatAllSteps() JobOption { return func(p *api.JobParams) { p.Undone = p.Undone.AllowRepeats() } }
+// RepeatAllSteps is [AllowRepeats] for a job. Without it, a run counts as failed if its restart or its fork would repeat
+// a step. It overrules no objection to a rewind.
+func RepeatAllSteps() JobOption {
+	return func(p *api.JobParams) {
+		if p.Action == history.Restart || p.Action == history.Fork {
+			p.Undone = p.Undone.AllowRepeats()
+		}
+	}
+}
 
 // AnyNumber lets a job change any number of orchestrations. Without it, more than 100 are refused.
 func AnyNumber() JobOption { return func(p *api.JobParams) { p.AnyNumber = true } }
