@@ -337,7 +337,7 @@ func TestTooManyItemsNeedRepeats(t *testing.T) {
 		if err := n.rewind("desk", history.Undone("").AllowRepeats()); err != nil {
 			t.Fatal(err)
 		}
-		if again := len(strings.Fields(n.read("desk"))) - items; again < 10 || again > 20 {
+		if again := len(strings.Fields(n.read("desk"))) - items; again != 8 { // 30,000 are recognized, and one for each of two decisions
 			t.Errorf("%d items came again", again)
 		}
 	})

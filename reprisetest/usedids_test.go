@@ -275,9 +275,13 @@ func TestOnlyARepeatedParentRepeatsItsChildren(t *testing.T) {
 		wantKinds(t, settleNow(t, c, 9900, client.StartOnce("bill7")), client.ErrOtherInput)
 		_, err := c.Restart(ctx, "batch")
 		wantKinds(t, err, client.ErrRefused)
-		_, _, err = c.StartJob(ctx, client.Filter{Name: "settle-batch"}, client.Change{Action: history.Restart})
-		wantKinds(t, err, client.ErrRefused)
+		time.Sleep(time.Second) // simulated; a job takes only runs from before its start
+		id, _, err := c.StartJob(ctx, client.Filter{Name: "settle-batch"}, client.Change{Action: history.Restart})
+		wantKinds(t, err, nil)
 		time.Sleep(time.Minute) // simulated; a restart would run
+		if job, err := c.Job(ctx, id); err != nil || job.Status != history.Failed || job.Failed != 1 {
+			t.Errorf("a job without leave to repeat: %+v, %v", job, err)
+		}
 		p.want(t, 7)
 
 		_, matched, err := c.StartJob(ctx, client.Filter{Status: []history.Status{history.Completed}}, client.Change{Action: history.Restart}, client.RepeatAllSteps())
