@@ -93,7 +93,7 @@ func TestLogin(t *testing.T) {
 	}
 	for _, row := range []struct{ person, group, query, want string }{
 		{"alice", "", "", "200 /console/ "},
-		{"bob", "shop", "", "200 /console/?hub=orders "},
+		{"bob", "shop", "", "200 /console/hubs "}, // he may read two
 		{"bob", "shop", "?hub=default", "403 /console/?hub=default "},
 		{"bob", "", "", "no usable claim groups"},
 	} {

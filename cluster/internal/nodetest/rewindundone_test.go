@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// The order has failed below the level of notes, after "pay", "mail" and "refund". So only a replay can tell what
-// was undone.
+// The order has failed below the level of notes, after "pay", "mail" and "refund". So the history does not
+// tell what was undone, and the operator must restore the payment by hand.
 func TestRewindOfAnOldSaga(t *testing.T) {
 	do, refund := reprise.NewActivity[string, string]("do"), reprise.NewActivity[string, string]("refund")
 	refunding := reprise.NewOrchestrator[reprise.None, string]("refunding")
@@ -83,8 +83,12 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 		}
 		rewind("", api.ErrNotRewindable)
 		rewind("again", api.ErrInvalid)
-		guard = decide(history.Redo, "0") // an old history does not tell that it has read its key
-		rewind(history.RedoUndone, nil)
+		guard = decide(history.RunAgain, do.Name()).With(history.Decision{Choice: history.Ignore, Step: refund.Name()})
+		rewind(history.RedoUndone, api.ErrNotRewindable)
+		w.mu.Lock()
+		effects += " pay" // by hand
+		w.mu.Unlock()
+		rewind(history.KeepUndone, nil)
 		w.crash("b")
 		ends(history.Completed)
 		w.mu.Lock()

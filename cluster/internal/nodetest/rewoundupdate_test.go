@@ -56,7 +56,7 @@ func TestRepeatedUpdateWithStartGoesToNoOtherRun(t *testing.T) {
 		}
 		send()
 		queued("b") // so the rewound run gets no turn
-		if err := errors.Join(n.Rewind(ctx, api.RewindRequest{Instance: ref}), n.Terminate(ctx, api.TerminateRequest{Instance: ref})); err != nil {
+		if err := errors.Join(n.Rewind(ctx, api.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "till-step")}), n.Terminate(ctx, api.TerminateRequest{Instance: ref})); err != nil {
 			t.Fatal(err)
 		}
 		send()
