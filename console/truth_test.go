@@ -35,7 +35,7 @@ func withOrder(t *testing.T, code func(*reprise.Orchestration, string) (string, 
 	synctest.Test(t, func(t *testing.T) {
 		r := reprise.NewRegistry()
 		answer := func(_ context.Context, in string) (string, error) {
-			if time.Sleep(time.Millisecond); strings.HasPrefix(in, "ok") {
+			if time.Sleep(time.Millisecond); strings.HasPrefix(in, "ok") { // simulated; the step gets a duration
 				return in, nil
 			}
 			return "", reprise.NewError("refused", in)
@@ -155,7 +155,7 @@ func TestWaitingSinceStays(t *testing.T) {
 		ctx, began := s.t.Context(), time.Now()
 		s.start("a", `""`)
 		s.start("parked", `"parks"`)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // simulated; both runs get as far as they can
 		s.must(s.client.RewindWith(ctx, "parked", client.RewindOptions{Guard: &history.Guard{From: "post"}}))
 		since := func(after string, id history.InstanceID, causes int, from time.Time) {
 			t.Helper()
@@ -179,7 +179,7 @@ func TestWaitingSinceStays(t *testing.T) {
 				return errors.Join(s.client.Suspend(ctx, "a", ""), s.client.Resume(ctx, "a", ""), s.client.Suspend(ctx, "parked", ""), s.client.Resume(ctx, "parked", ""))
 			},
 		} {
-			time.Sleep(5 * time.Minute)
+			time.Sleep(5 * time.Minute) // simulated; a begin that was reset would differ
 			s.must(disturb())
 			since(what, "a", 3, began)
 			since(what, "parked", 1, began)
@@ -241,7 +241,7 @@ func TestLongRunWithUndo(t *testing.T) {
 		return "", errors.New("out of stock")
 	}, func(s *site) {
 		s.start("a", `""`)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // simulated; the retries end
 		drawn := s.timeline("a")
 		if r := drawn.Retried; len(r) != 2 || r[0].Attempts != 4 || r[1].Attempts != 2 || drawn.RetriedSteps != 2 || drawn.Slowest[0].From != r[0].From {
 			t.Errorf("retried: %+v\nslowest: %+v", r, drawn.Slowest)
