@@ -3,7 +3,6 @@
 package journeys
 
 import (
-	"fmt"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -53,7 +52,7 @@ func TestEncryptedPayloads(t *testing.T) {
 	must(t, err)
 	t.Cleanup(func() { must(t, plain.Close()) })
 	for j, err := range plain.Jobs(t.Context()) {
-		if must(t, err); strings.Contains(fmt.Sprintf("%s", j.Data), "secret") {
+		if must(t, err); strings.Contains(string(j.Data), "secret") {
 			t.Errorf("the job has %s", j.Data)
 		}
 	}
