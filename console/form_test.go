@@ -216,7 +216,7 @@ func TestOldFormAsksAgain(t *testing.T) {
 		s.expect(s.ask("act", form), http.StatusOK, "Call again")
 		s.nightly()
 		before := s.world()
-		time.Sleep(10 * time.Minute) // of the bubble's time
+		time.Sleep(10 * time.Minute) // simulated; the form gets too old
 
 		w, _ = s.browse(view)
 		s.expect(w, http.StatusOK, "too old to tell")
