@@ -204,6 +204,9 @@ func ranTwice(t testing.TB) bool {
 func TestExploreReportsEachWayToFail(t *testing.T) {
 	dose.FullOnly(t, "needs many runs")
 	helper := func(t testing.TB) { t.Helper(); t.Fatal("broken") }
+	// A goroutine that hangs keeps its node in memory. That node points to objects that are back in pools, and
+	// through them to every later node of this process. Two collections empty the pools.
+	defer func() { runtime.GC(); runtime.GC() }()
 	_, _, line, _ := runtime.Caller(0)
 	for name, c := range map[string]struct {
 		fail func(testing.TB)
