@@ -74,7 +74,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err := cmp.Or(refusal, repeatsErr, itemsErr, w.findProgress(s, allowed)); err != nil {
 		return w, err
 	}
-	return w, w.RefuseOvertaken()
+	return w, cmp.Or(w.RefuseLaterChildren(), w.RefuseOvertaken())
 }
 
 // readEarlier reads what the instance has besides its history.

@@ -119,8 +119,11 @@ func (d *bureau) again(words string) error {
 	if err != nil {
 		return err
 	}
-	return d.rewind(fmt.Sprint(words, " redo ", *p.Plan.From))
+	return d.Client().RewindWith(d.t.Context(), "order", client.RewindOptions{Guard: backTo(fmt.Sprint(words, " redo ", *p.Plan.From)), Reason: newReason()})
 }
+
+// newReason differs from those of earlier rewinds, because time passes after each.
+func newReason() string { return time.Now().String() }
 
 // is checks what has become of "order" a minute after a request, and the effects since the last check.
 func (d *bureau) is(request error, want, effects string) {
@@ -259,10 +262,10 @@ func TestRerunOfEachKindOfStep(t *testing.T) {
 				if err := d.rewind(c.name); !strings.Contains(fmt.Sprint(err), "--from-first") {
 					t.Fatalf("got %v, want a refusal", err)
 				}
-				d.is(d.rewind("first:"+c.name), "423", "ask(q)")
+				d.is(d.rewind("first:"+c.name+" deliver bureau.child"), "423", "ask(q)")
 				d.is(d.rewind("last:"+c.name), "425", "ask(q)")
 				fixed.Store(true)
-				d.is(d.again("first:"+c.name), "625", "ask(fixed)")
+				d.is(d.again("first:"+c.name+" deliver bureau.child"), "625", "ask(fixed)")
 				d.is(d.rewind("first:"+c.name+" redo "+c.name), "789", "ask(fixed) ask(q) ask(q)")
 			})
 		})
@@ -393,7 +396,7 @@ func TestRerunOfARunningChild(t *testing.T) {
 				})
 				h, err := client.Run(t.Context(), d.Client(), bureauOuter, reprise.None{})
 				d.is(err, "Running", map[string]string{"activity": "pay(q) send(slow)", "child": "pay(q) ask(slow)"}[name])
-				d.is(d.rewind("pay"), "Running", "pay(q)")
+				d.is(d.rewind("pay deliver bureau.child"), "Running", "pay(q)")
 				if got, err := h.Result(t.Context()); got != "32" || err != nil {
 					t.Fatalf("the parent has got %q, %v", got, err)
 				}

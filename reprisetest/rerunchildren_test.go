@@ -170,7 +170,7 @@ func (c *clan) approve(id reprise.InstanceID) error {
 // inBulk runs a job for the IDs with a prefix. trees is how many rewinds it must make, and its dry run predict.
 func (c *clan) inBulk(prefix reprise.InstanceID, words string, trees int64) error {
 	c.t.Helper()
-	ctx, f, change := c.t.Context(), client.Filter{IDPrefix: prefix}, client.Change{Action: history.Rewind, Guard: guardOf(words)}
+	ctx, f, change := c.t.Context(), client.Filter{IDPrefix: prefix}, client.Change{Action: history.Rewind, Guard: guardOf(words), Reason: newReason()}
 	dry, err := client.Do(ctx, c.Client(), api.PreviewJob, api.JobPreviewParams{JobParams: api.JobParams{Filter: f, Change: change, AnyNumber: true}})
 	if err != nil || dry.Rewinds.Accepted != trees || dry.Rewinds.Objected != 0 {
 		c.t.Fatalf("the dry run has %+v, %v; want %d rewinds", dry.Rewinds, err, trees)
@@ -185,19 +185,32 @@ func (c *clan) inBulk(prefix reprise.InstanceID, words string, trees int64) erro
 	return err
 }
 
+// refusedInBulk is inBulk for a job that must report a refusal, and rewind nothing.
+func (c *clan) refusedInBulk(prefix reprise.InstanceID, words string) error {
+	c.t.Helper()
+	id, _, err := c.Client().StartJob(c.t.Context(), client.Filter{IDPrefix: prefix}, client.Change{Action: history.Rewind, Guard: guardOf(words)}, client.AnyNumber())
+	succeeds(c.t, err)
+	time.Sleep(time.Minute) // simulated
+	job, err := c.Client().Job(c.t.Context(), id)
+	if job.Done != 0 || job.Failed == 0 {
+		c.t.Fatalf("the job is %+v, want a refusal", job)
+	}
+	return err
+}
+
 func TestRerunInChildrenAndGrandchildren(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		c := newClan(t, start, map[reprise.InstanceID]string{"r": "pay a,b,c pay d send", "r.b": "pay", "r.c": "pay x,y"})
 		c.plans("r", "none", "[from]")
-		c.plans("r", "ask", "[] r:clan:rewound r:clan:unclaimed r:clan:rewound r:pay:unclaimed r:clan:rewound r:send:unclaimed "+
+		c.plans("r", "ask deliver clan", "[] r:clan:rewound r:clan:unclaimed r:clan:rewound r:pay:unclaimed r:clan:rewound r:send:unclaimed "+
 			"r.a:ask:new-key r.c:clan:rewound r.c:clan:rewound r.d:ask:new-key r.c.x:ask:new-key r.c.y:ask:new-key")
-		err := c.rewind("r", "ask")
+		err := c.rewind("r", "ask deliver clan")
 		c.Crash()
 		c.is(err, "parked", "r.a:ask r.c.x:ask r.c.y:ask r.d:ask")
 		c.is(c.rewind("r", " ignore send"), "2222", "r:send2222")
-		c.is(c.rewind("r.c", "^first:ask ignore send"), "2332", "r.c.x:ask r.c.y:ask r:send2332")
+		c.is(c.rewind("r.c", "^first:ask ignore send deliver clan"), "2332", "r.c.x:ask r.c.y:ask r:send2332")
 		c.plans("r.c.y", "ask", "[parent] r.c.y:ask:new-key r.c:clan:overtaken")
-		c.is(c.rewind("r.c.y", "^ask redo ask ignore send"), "2342", "r.c.y:ask r:send2342")
+		c.is(c.rewind("r.c.y", "^ask redo ask ignore send deliver clan"), "2342", "r.c.y:ask r:send2342")
 	})
 }
 
@@ -246,7 +259,25 @@ func TestRerunTakesTheLastCallOfEachChild(t *testing.T) {
 func TestRerunFromAReleaseInChildren(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newClan(t, startInWorker, map[reprise.InstanceID]string{"r": "a,b ask c", "r.a": "ask pay", "r.b": "ask pay"})
-		c.is(c.rewind("r", "release:test"), "2221", "r.a:ask r.b:ask r:ask")
+		c.is(c.rewind("r", "release:test deliver clan"), "2221", "r.a:ask r.b:ask r:ask")
+	})
+}
+
+// The release has also run the later child, and the one below that.
+func TestJobFromAReleaseLeavesLaterChildrenToTheirParent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClan(t, startInWorker, map[reprise.InstanceID]string{"r": "ask c", "r.c": "x", "r.c.x": "ask"})
+		c.is(c.inBulk("r", "release:test redo clan", 1), "22", "r.c.x:ask r:ask")
+	})
+}
+
+// The later child has the name of the one that goes back. A sibling in the same Map needs no decision.
+func TestRerunAsksAboutALaterChildWithTheSameName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": "a,b review", "r.b": "pay", "r.review": "approve"})
+		c.is(c.approve("r.review"), "1", "")
+		c.plans("r", "ask", "[decision] r:clan:rewound r:clan:unclaimed r:clan:unclaimed r:clan:message r.a:ask:new-key")
+		c.is(c.rewind("r", "ask deliver clan"), "2", "r.a:ask")
 	})
 }
 
@@ -269,7 +300,7 @@ func TestParentIsSuspendedIfItsChildCannotGoBack(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": "a b", "r.a": "ask approve"})
 				c.is(c.approve("r.a"), "11", "r.b:ask r.b:pay")
-				c.is(c.rewind("r", "ask drop approve"), "Running", "r.a:ask")
+				c.is(c.rewind("r", "ask drop approve deliver clan"), "Running", "r.a:ask")
 				succeeds(t, change(c))
 				c.settle()
 				c.is(c.approve("r.a"), "Suspended", "")
@@ -299,8 +330,8 @@ func TestJobRewindsEachTreeOnce(t *testing.T) {
 		c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": strings.Join(words, ",") + ",b"})
 		all := strings.Join(asks, " ")
 		c.is(c.inBulk("r", "ask", 1), strings.Repeat("2", n+1), all+" r.b:ask")
-		c.is(c.inBulk("r", "ask", 0), strings.Repeat("2", n+1), "")
-		c.is(c.inBulk("r.a", "^ask", 0), strings.Repeat("2", n+1), "")
+		c.is(c.refusedInBulk("r", "ask"), strings.Repeat("2", n+1), "")
+		c.is(c.refusedInBulk("r.a", "^ask"), strings.Repeat("2", n+1), "")
 		c.is(c.inBulk("r.a", "^ask redo ask", 1), strings.Repeat("3", n)+"2", all)
 		c.is(c.inBulk("r", "^ask redo ask", 1), strings.Repeat("4", n)+"3", all+" r.b:ask")
 	})
@@ -309,8 +340,8 @@ func TestJobRewindsEachTreeOnce(t *testing.T) {
 func TestJobRewindsAParentAndItsChildrenFromTheirOwnSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": "a ask b"})
-		c.is(c.rewind("r", "first:ask"), "121", "r:ask")
-		c.is(c.inBulk("r", "^ask", 1), "232", "r.a:ask r.b:ask r:ask")
+		c.is(c.rewind("r", "first:ask deliver clan"), "121", "r:ask")
+		c.is(c.inBulk("r", "^ask deliver clan", 1), "232", "r.a:ask r.b:ask r:ask")
 	})
 }
 
@@ -332,7 +363,7 @@ func TestRerunFindsItsChildrenAgain(t *testing.T) {
 				})
 				succeeds(t, d.start())
 				time.Sleep(time.Minute) // simulated
-				succeeds(t, d.rewind("ask"))
+				succeeds(t, d.rewind("ask deliver bureau.child"))
 				time.Sleep(6 * time.Minute) // simulated
 				want, rewound := "34", 2
 				if c.first == "slow" { // the step was open, so it has kept its key
@@ -386,7 +417,7 @@ func TestJobDoesNotComeBackToATree(t *testing.T) {
 		}
 		c.settle()
 		c.is(c.approve("r"), "11", "r.b:ask r.b:pay")
-		succeeds(t, c.inBulk("r.", "^ask deliver approve", 101))
+		succeeds(t, c.inBulk("r.", "^ask deliver approve deliver clan", 101))
 		c.settle()
 		c.is(nil, "22", "")
 	})

@@ -3,6 +3,7 @@
 package reprisetest_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/reprisetest"
 )
 
 // nested lets "order" pay and call a child with a generated ID, whose own child asks.
@@ -35,10 +37,42 @@ func TestRerunRefusesAChildThatWouldFindAnIDTaken(t *testing.T) {
 		if err := d.rewind("bureau.run"); !errors.Is(err, client.ErrRefused) || !strings.Contains(fmt.Sprint(err), `purge "fixed"`) {
 			t.Fatalf("got %v, want a refusal that names the ID", err)
 		}
+		if _, err := d.Client().Restart(t.Context(), "order"); !strings.Contains(fmt.Sprint(err), `purge "fixed"`) {
+			t.Fatalf("got %v, want a refusal of the restart that names the ID", err)
+		}
+		p, err := d.Client().Preview(t.Context(), "order", client.Change{Action: history.Restart, Undone: history.Undone("").AllowRepeats()})
+		if !strings.Contains(fmt.Sprint(p.Consequences), `"fixed"`) {
+			t.Fatalf("the dry run with the flag has %q, %v", p.Consequences, err)
+		}
 		d.is(d.rewind("ask"), "3", "ask(q)")
-		_, err := d.Client().Purge(t.Context(), "fixed")
+		_, err = d.Client().Purge(t.Context(), "fixed")
 		succeeds(t, err)
 		d.is(d.rewind("bureau.run"), "4", "ask(q)")
+	})
+}
+
+func TestRedoOfAnUndoneChildThatWouldFindAnIDTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		undo := reprise.NewActivity[reprise.None, reprise.None]("undo")
+		d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+			reprise.Bind(r, undo, func(_ context.Context, in reprise.None) (reprise.None, error) { return in, nil })
+			return startInNode(t, r, opts...)
+		}, func(o *reprise.Orchestration) (_ string, err error) {
+			if o.InstanceID() != "order" {
+				return bureauChild.Call(o, "q", reprise.ChildID("fixed"))
+			}
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			if _, err := reprise.Step(o, &saga, bureauRun, undo, reprise.None{}).Await(o); err != nil {
+				return "", err
+			}
+			return bureauPay.Call(o, "declined")
+		})
+		d.is(d.start(), "Failed", "ask(q) declined")
+		err := d.Client().RewindWith(t.Context(), "order", client.RewindOptions{Undone: history.RedoUndone, Guard: backTo(" redo bureau.run")})
+		if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), `purge "fixed"`) {
+			t.Fatalf("got %v, want a refusal that names the ID", err)
+		}
 	})
 }
 

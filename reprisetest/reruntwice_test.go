@@ -3,11 +3,13 @@
 package reprisetest_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -31,7 +33,7 @@ func (d *bureau) job(words, want, effects string) string {
 	d.is(err, want, effects)
 	job, err := d.Client().Job(d.t.Context(), id)
 	succeeds(d.t, err)
-	return fmt.Sprint(job.Status, ", done ", job.Done, ", skipped ", job.Skipped)
+	return fmt.Sprint("done ", job.Done, ", skipped ", job.Skipped, ", refused ", job.Failed)
 }
 
 // The first command repairs a failure. For the second one, the step has succeeded.
@@ -46,6 +48,46 @@ func TestRepeatedRewindDoesNotPayAgain(t *testing.T) {
 		d.is(d.rewind("pay redo pay"), "Failed", "pay(lost)")
 		d.is(d.rewind("pay"), "2", "")
 	})
+}
+
+func TestRepeatedRedoNeedsAnotherReason(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) { return bureauPay.Call(o, "a") })
+		d.is(d.start(), "1", "pay(a)")
+		d.is(d.rewind("pay redo pay"), "2", "pay(a)")
+		d.refuses("pay redo pay", "another --reason", "2")
+		d.is(d.again("pay"), "3", "pay(a)")
+		d.refuses("pay redo pay", "another --reason", "3")
+	})
+}
+
+// Nothing has acted, so the first copy needs no permission. The copy of a request gets the first answer.
+func TestRepeatedCopyDoesNotActAgain(t *testing.T) {
+	for name, anew := range map[string]func(context.Context, *client.Client) error{
+		"restart": func(ctx context.Context, c *client.Client) error {
+			_, err := c.Restart(ctx, "order", client.AsNew(""))
+			return err
+		},
+		"fork": func(ctx context.Context, c *client.Client) error {
+			_, err := c.ForkWith(ctx, "order", 0, client.ForkOptions{Guard: backTo("pay")})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) { return bureauPay.Call(o, "declined") })
+				d.is(d.start(), "Failed", "declined")
+				once := client.Once(t.Context(), "copy", time.Now())
+				d.is(anew(once, d.Client()), "Failed", "declined")
+				d.is(anew(once, d.Client()), "Failed", "")
+				if err := anew(t.Context(), d.Client()); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "forked before") {
+					t.Fatalf("got %v, want a refusal", err)
+				}
+				_, _, err := d.Client().StartJob(t.Context(), client.Filter{IDPrefix: "order"}, client.Change{Action: history.Restart, NewIDs: true})
+				d.is(err, "Failed", "")
+			})
+		})
+	}
 }
 
 // The operator adds a decision to the last command, instead of giving it alone.
@@ -66,10 +108,11 @@ func TestRepeatedJobKeepsTheNewApproval(t *testing.T) {
 		d.is(d.start(), "Running", "pay(a) ask(q)")
 		d.job(words, "Running", "ask(q)")
 		d.is(d.approve(), "3", "send(3)")
-		if got := d.job(words, "3", ""); got != "Completed, done 0, skipped 1" {
+		if got := d.job(words, "3", ""); got != "done 0, skipped 0, refused 1" {
 			t.Errorf("the second job: %s", got)
 		}
 		d.job(words+" redo ask", "Running", "ask(q)")
+		d.job(words+" redo ask", "Running", "")
 	})
 }
 
@@ -120,26 +163,31 @@ func TestRerunAsksAboutAnApprovalInALaterChild(t *testing.T) {
 		}, summarize(func(o *reprise.Orchestration) (string, error) { return review.Call(o, 0, reprise.ChildID("review")) }))
 		approve := func() error { return client.Raise(t.Context(), d.Client(), "reviewer", bureauApprove, "ok") }
 		d.is(d.start(), "Running", "pay(a) ask(q)")
-		d.is(d.rewind("first:ask"), "Running", "ask(q)")
+		d.is(d.rewind("first:ask deliver review"), "Running", "ask(q)")
 		d.is(approve(), "3", "send(3)")
-		d.plans("ask ignore send", "chosen[decision] pay:result-kept ask:new-key review:unclaimed send:same-input approve:message")
+		d.plans("ask ignore send", "chosen[decision] pay:result-kept ask:new-key review:unclaimed send:same-input review:message")
 		d.refuses("ask ignore send drop approve", "--redo review", "3")
 		d.is(d.rewind("ask ignore send redo review"), "Running", "ask(q)")
 		d.is(approve(), "5", "send(5)")
-		d.is(d.rewind("last:ask ignore send deliver approve"), "7", "ask(q) send(7)")
+		d.is(d.rewind("last:ask ignore send deliver review"), "7", "ask(q) send(7)")
 	})
 }
 
-// The plan has no line for the child, or its history does not show the approval.
+// The plan has no line for the child, or its history does not show the approval, or its silence was one.
 func TestRerunAsksAboutAHiddenApprovalInALaterChild(t *testing.T) {
 	review := reprise.NewOrchestrator[bool, string]("review")
-	for how, name := range map[string]string{"unlisted": "approve", "continued": "review", "purged": "review", "suspended": "review"} {
+	for _, how := range []string{"unlisted", "continued", "purged", "suspended", "unread", "expired"} {
 		t.Run(how, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
 					reprise.Bind(r, review, func(o *reprise.Orchestration, byHand bool) (string, error) {
 						if !byHand {
 							return "ok", nil
+						}
+						if how == "expired" { // nobody has objected in time
+							return "ok", o.Sleep(time.Second)
+						} else if how == "unread" {
+							_, _ = reprise.NewEvent[string]("open").Await(o)
 						}
 						answer, err := approval(o)
 						if err == nil && how == "continued" {
@@ -157,18 +205,23 @@ func TestRerunAsksAboutAHiddenApprovalInALaterChild(t *testing.T) {
 					return review.Call(o, true, reprise.ChildID("reviewer"))
 				}))
 				c, ctx, status, sent := d.Client(), t.Context(), "2", "send(2)"
-				d.is(d.start(), "Running", "pay(a) ask(q)")
-				if how == "suspended" {
-					succeeds(t, c.Suspend(ctx, "reviewer", "audit"))
+				if how == "suspended" || how == "unread" {
 					status, sent = "Running", ""
 				}
-				d.is(client.Raise(ctx, c, "reviewer", bureauApprove, "ok"), status, sent)
+				if how == "expired" {
+					d.is(d.start(), status, "pay(a) ask(q) send(2)")
+				} else {
+					if d.is(d.start(), "Running", "pay(a) ask(q)"); how == "suspended" {
+						succeeds(t, c.Suspend(ctx, "reviewer", "audit"))
+					}
+					d.is(client.Raise(ctx, c, "reviewer", bureauApprove, "ok"), status, sent)
+				}
 				if how == "purged" {
 					_, err := c.Purge(ctx, "reviewer")
 					succeeds(t, err)
 				}
-				d.refuses("ask ignore send", "--deliver "+name, status)
-				if err := d.rewind("ask ignore send deliver " + name); how == "suspended" {
+				d.refuses("ask ignore send", "--deliver review", status)
+				if err := d.rewind("ask ignore send deliver review"); status == "Running" {
 					d.is(err, "Running", "ask(q)")
 				} else {
 					d.is(err, "4", "ask(q) send(4)")

@@ -120,6 +120,8 @@ func decisionText(c history.Choice, s history.PlannedStep) string {
 		return fmt.Sprintf("Run %q again, with a new idempotency key. Check first that its service acts again: one that goes by the order number does not", s.Name)
 	case c == history.Drop:
 		return fmt.Sprintf("Drop %q. Choose this if it has answered the old result, like an approval. Its sender must send it again", s.Name)
+	case c == history.Deliver && s.Kind == history.StepChild:
+		return fmt.Sprintf("Let %q keep its messages and expired waits. Choose this only if they hold whatever the new result is", s.Name)
 	case c == history.Deliver:
 		return fmt.Sprintf("Deliver %q again. Choose this only if it holds whatever the new result is", s.Name)
 	case s.Kind == history.StepReply:

@@ -104,7 +104,7 @@ func (rp *Repairs) planAnew(ctx context.Context, ref api.InstanceRef, c history.
 			return preview.RewindPlan{}, fmt.Errorf("%w: there is no event %d; the history has %d", api.ErrInvalid, event, root.Instance.HistoryEvents)
 		}
 	}
-	return preview.Anew(ctx, root, c, as, rp.rewindSource(nil))
+	return preview.Anew(ctx, root, c, as, rp.rewindSource(nil, ""))
 }
 
 // refusalOf returns the refusal of a plan as an error of a kind. It is nil for an overlap, which the schedule decides last.

@@ -200,7 +200,7 @@ func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRew
 	return family.BulkRewind{ID: id, Filter: j.Filter, AnyStatus: j.Change.HasPoint(), Reaches: func(ctx context.Context, ref api.InstanceRef) ([]history.InstanceID, error) {
 		ctx, cancel := context.WithTimeout(ctx, slowChangeTimeout)
 		defer cancel()
-		plan, err := r.repairs.planRewind(ctx, r.repairs.inJob(id, j.Hub, j.Change, &j.Filter), ref, j.Change.Undone, withGuard(j.Change).Guard)
+		plan, err := r.repairs.planRewind(ctx, r.repairs.inJob(id, j.Hub, j.Change, &j.Filter), ref, withGuard(j.Change))
 		if errors.Is(jobError(ctx, err), jobs.ErrAgain) {
 			return nil, err
 		}
@@ -263,7 +263,10 @@ func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of api.Ins
 		return rp.rewindFor(ctx, job, api.RewindRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, Reason: c.Reason, Identity: who})
 	case history.Restart, history.Fork:
 		execution := history.ExecutionID(who.ID) // the same if the request is repeated
-		req := AnewRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, As: history.InstanceID(execution), Execution: execution, Identity: who}
+		req := AnewRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, As: preview.CopyID(of.ID), Execution: execution, Identity: who}
+		if c.Undone.AllowsRepeats() {
+			req.As = history.InstanceID(execution)
+		}
 		if c.Action == history.Fork {
 			_, err = rp.Fork(ctx, req)
 			return err

@@ -90,7 +90,7 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 				one, err := rp.Preview(ctx, ref, r.Change)
 				return one, nil, err
 			}
-			plan, err := rp.planRewind(ctx, rp.inJob(r.ID, r.Hub, r.Change, &r.Filter), ref, r.Change.Undone, r.Change.Guard)
+			plan, err := rp.planRewind(ctx, rp.inJob(r.ID, r.Hub, r.Change, &r.Filter), ref, r.Change)
 			return plan.Preview, slices.Concat(plan.Reached, plan.KeptFailed, plan.Covered), err
 		}, r.Change.Guard, maxPlans)
 		if err != nil {

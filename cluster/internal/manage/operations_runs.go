@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cluster/internal/manage/preview"
 	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
@@ -41,19 +42,20 @@ func (m *Rooms) bindSteering(h api.Handlers) {
 		})
 	})
 	api.Bind(h, api.Restart, func(ctx context.Context, c api.Call, p api.RestartParams) (api.OneInstance, error) {
-		req := anewRequest(c, p.ID, p.NewID)
+		var undone history.Undone
+		if p.AllowRepeats {
+			undone = undone.AllowRepeats()
+		}
+		req := anewRequest(c, p.ID, p.NewID, undone)
 		if p.NewID == "" && !p.RandomID {
 			req.As = p.ID
-		}
-		if p.AllowRepeats {
-			req.Undone = req.Undone.AllowRepeats()
 		}
 		_, err := m.Repairs.Restart(ctx, req)
 		return api.OneInstance{ID: req.As}, err
 	})
 	api.Bind(h, api.Fork, func(ctx context.Context, c api.Call, p api.ForkParams) (api.Forked, error) {
-		req := anewRequest(c, p.ID, p.NewID)
-		req.Event, req.Guard, req.Undone = p.Event, p.Guard, p.Undone
+		req := anewRequest(c, p.ID, p.NewID, p.Undone)
+		req.Event, req.Guard = p.Event, p.Guard
 		event, err := m.Repairs.Fork(ctx, req)
 		return api.Forked{ID: req.As, Event: int(event)}, err
 	})
@@ -82,8 +84,11 @@ func (rs *Runs) Tag(ctx context.Context, req api.TagRequest) error {
 	return err
 }
 
-func anewRequest(c api.Call, of, as history.InstanceID) AnewRequest {
-	return AnewRequest{Instance: c.Instance(of), Run: c.Run, As: cmp.Or(as, copyID(c, of)), Execution: newExecutionID(), Identity: c.Identity}
+func anewRequest(c api.Call, of, as history.InstanceID, undone history.Undone) AnewRequest {
+	if !undone.AllowsRepeats() {
+		as = cmp.Or(as, preview.CopyID(of))
+	}
+	return AnewRequest{Instance: c.Instance(of), Run: c.Run, Undone: undone, As: cmp.Or(as, copyID(c, of)), Execution: newExecutionID(), Identity: c.Identity}
 }
 
 // copyID returns an ID for the restart or the fork of an instance. A repeated request gets the same one, and so finds

@@ -162,7 +162,7 @@ func (rp *Repairs) preview(ctx context.Context, c history.Change, req api.Foreca
 		if f.Rewind.Plan == nil && f.Instance.Status != history.Failed { // its leader has the previous release
 			return history.Preview{Refusal: preview.Sentences(local.ErrNeedsUpgrade.Error())}, nil
 		}
-		plan, err := preview.Rewind(ctx, f, c.Undone, c.Guard, rp.rewindSource(nil))
+		plan, err := preview.Rewind(ctx, f, c.Undone, c.Guard, rp.rewindSource(nil, c.Reason))
 		if text := preview.Refusal(c, api.Forecast{Instance: f.Instance}); text != "" && plan.Refusal != "" {
 			plan.Refusal, plan.ShortRefusal = text, "" // the plan has the steps to choose from
 		}

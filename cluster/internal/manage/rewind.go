@@ -26,7 +26,7 @@ func (rp *Repairs) rewindFor(ctx context.Context, job *preview.InJob, req api.Re
 		return err
 	}
 	req.Guard = req.Guard.With() // a leader of the previous release guards only if there is one
-	plan, err := rp.planRewind(ctx, job, req.Instance, req.Undone, req.Guard)
+	plan, err := rp.planRewind(ctx, job, req.Instance, history.Change{Undone: req.Undone, Guard: req.Guard, Reason: req.Reason})
 	if err == nil {
 		req.Guard, req.Found = plan.Guard, plan.Found // only the leader may refuse: it may have done an earlier copy of the request
 	} else if !errors.Is(err, api.ErrNotFound) {
@@ -72,18 +72,18 @@ func (rp *Repairs) checkRewindOptions(ctx context.Context, choice history.Undone
 }
 
 // planRewind finds out what a rewind would repeat, and what speaks against it.
-func (rp *Repairs) planRewind(ctx context.Context, job *preview.InJob, ref api.InstanceRef, choice history.Undone, guard *history.Guard) (preview.RewindPlan, error) {
-	root, err := rp.forecast(ctx, api.ForecastRequest{Instance: ref, Action: history.Rewind, Undone: choice, Guard: guard})
+func (rp *Repairs) planRewind(ctx context.Context, job *preview.InJob, ref api.InstanceRef, c history.Change) (preview.RewindPlan, error) {
+	root, err := rp.forecast(ctx, api.ForecastRequest{Instance: ref, Action: history.Rewind, Undone: c.Undone, Guard: c.Guard})
 	if err != nil {
 		return preview.RewindPlan{}, err
 	}
-	return preview.Rewind(ctx, root, choice, guard, rp.rewindSource(job))
+	return preview.Rewind(ctx, root, c.Undone, c.Guard, rp.rewindSource(job, c.Reason))
 }
 
 // rewindSource returns what the plan of a rewind reads from other partitions.
-func (rp *Repairs) rewindSource(job *preview.InJob) preview.Source {
+func (rp *Repairs) rewindSource(job *preview.InJob, reason string) preview.Source {
 	return preview.Source{
-		Forecast: rp.forecast, Displacement: rp.queueRefusal, HasSaga: rp.hasSaga, Schedules: rp.flow.ScheduledRuns(), Status: rp.runs.Status, Job: job,
+		Forecast: rp.forecast, Displacement: rp.queueRefusal, HasSaga: rp.hasSaga, Schedules: rp.flow.ScheduledRuns(), Status: rp.runs.Status, Job: job, Reason: reason,
 	}
 }
 

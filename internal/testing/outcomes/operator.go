@@ -105,7 +105,7 @@ func (o *order) answers(id reprise.InstanceID, plan history.Plan, drops bool) (a
 			d.Step = fmt.Sprint(s.Number)
 		}
 		switch {
-		case s.Reason == history.ReasonMessage && drops:
+		case s.Reason == history.ReasonMessage && drops && s.Kind != history.StepChild:
 			d.Choice = history.Drop
 		case s.Reason == history.ReasonMessage:
 			d.Choice = history.Deliver
@@ -163,7 +163,7 @@ func (o *order) overrules() bool {
 
 // plan returns the plan of a rewind, which is zero if there is none.
 func (o *order) plan(id reprise.InstanceID, opts client.RewindOptions) (history.Plan, error) {
-	p, err := o.client.Preview(o.ctx, id, client.Change{Action: history.Rewind, Undone: opts.Undone, Guard: opts.Guard})
+	p, err := o.client.Preview(o.ctx, id, client.Change{Action: history.Rewind, Undone: opts.Undone, Guard: opts.Guard, Reason: opts.Reason})
 	if p.Plan == nil {
 		return history.Plan{}, err
 	}

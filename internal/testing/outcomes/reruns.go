@@ -167,7 +167,7 @@ func (o *order) rerun(root reprise.InstanceID, r Repair, e *evidence) error {
 	if err != nil {
 		return err
 	}
-	opts := client.RewindOptions{Reason: "wrong result", Undone: history.RedoUndone, Guard: g}
+	opts := client.RewindOptions{Reason: fmt.Sprint("wrong result ", e.life()), Undone: history.RedoUndone, Guard: g}
 	plan, err := o.answerPlan(id, &opts, r.drops())
 	if err != nil {
 		return err
@@ -201,7 +201,7 @@ func (o *order) rerun(root reprise.InstanceID, r Repair, e *evidence) error {
 // onlyUncancels reports whether a rewind is refused for nothing but the cancellation or termination that it would take
 // back. The operator wants that, and the judge forgives no second effect for it.
 func (o *order) onlyUncancels(id reprise.InstanceID, opts client.RewindOptions) bool {
-	p, err := o.client.Preview(o.ctx, id, client.Change{Action: history.Rewind, Undone: opts.Undone, Guard: opts.Guard})
+	p, err := o.client.Preview(o.ctx, id, client.Change{Action: history.Rewind, Undone: opts.Undone, Guard: opts.Guard, Reason: opts.Reason})
 	o.tolerate("preview", err)
 	return p.Plan != nil && p.Plan.Uncancels && rewindways.OnlyRepeats(p.Plan) && !strings.Contains(strings.ToLower(p.Refusal), "besides")
 }

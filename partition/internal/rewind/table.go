@@ -75,6 +75,8 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	}
 	t.Unused = UnusedDecisions(w.Guard, append(marks, w.earlier...))
 	w.addMessages(t)
+	children, unused := w.askAboutChildren(t.Unused)
+	t.Steps, t.Unused = append(t.Steps, children...), unused
 	Finish(t, of)
 	return t
 }

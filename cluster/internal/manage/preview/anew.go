@@ -3,6 +3,7 @@ package preview
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"strconv"
@@ -38,7 +39,8 @@ func Anew(ctx context.Context, root api.Forecast, c history.Change, as history.I
 	if root.Obstacle != "" {
 		t.refuse(strings.TrimPrefix(root.Obstacle, notRewindable), objectionsOf(root.Rewind)...)
 	}
-	if err := t.checkShared(ctx, root); err != nil {
+	ref := root.Instance.Ref
+	if err := errors.Join(t.checkCopy(ctx, ref), t.checkShared(ctx, root), t.checkChosenIDs(ctx, ref, as != ref.ID, root.Rewind.Children)); err != nil {
 		return RewindPlan{}, err
 	}
 	t.addRewound(root, false)
@@ -125,6 +127,7 @@ func (t *rewoundTree) consequencesAnew(in api.Instance) (s consequences) {
 	}
 	s.addIf(t.choice.AllowsRepeats(), repeatsAllowed)
 	s.addIf(len(t.sum.Unrepeatable) > 0, "These activities are to run at most once, and have had or may have had their effect: %s.", stepnames.List(t.sum.Unrepeatable))
+	s.addIf(t.takenID != "", "%s", Sentences(t.takenID))
 	s.addIf(t.unread != "", "The preview could not read all steps that run again. %s", Sentences(t.unread))
 	if t.as == in.Ref.ID {
 		s.add("The new instance replaces this one, whose history stays readable as an earlier execution.")
@@ -138,4 +141,22 @@ func (t *rewoundTree) consequencesAnew(in api.Instance) (s consequences) {
 	}
 	s.ifChild(in, "Its parent %q does not get the new result.")
 	return s
+}
+
+// CopyID returns the ID that a restart or a fork generates unless it may repeat steps. So a run gets only one such copy.
+func CopyID(of history.InstanceID) history.InstanceID {
+	return history.InstanceID(fmt.Sprintf("%.16x", sha256.Sum256([]byte("copy of "+of))))
+}
+
+// checkCopy refuses to do the work that such a copy does.
+func (t *rewoundTree) checkCopy(ctx context.Context, ref api.InstanceRef) error {
+	if t.choice.AllowsRepeats() {
+		return nil
+	}
+	ref.ID = CopyID(ref.ID)
+	taken, err := t.isTaken(ctx, ref)
+	if taken {
+		t.refuse(fmt.Sprintf("it was restarted or forked before, as %q, so its work would be done twice; %s", ref.ID, history.RepeatsAdvice), history.ObjectionRepeats)
+	}
+	return err
 }

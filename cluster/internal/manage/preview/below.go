@@ -1,6 +1,7 @@
 package preview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,6 +178,11 @@ func (s *search) pointIn(ctx context.Context, f api.Forecast, passed bool) (*his
 		comesFirst := s.guard.Pick == history.PickRelease && plan != nil && plan.From != nil && c.Task < *plan.From
 		return (meant || passed) && s.passesDown() && (!own || comesFirst)
 	}
+	if own && s.from.Job != nil && s.guard.Pick == history.PickRelease && !s.guard.WithParents {
+		if err := s.coverLater(ctx, f, passes); err != nil {
+			return nil, err
+		}
+	}
 	children := slices.DeleteFunc(f.Rewind.AllChildren, func(c history.WantedChild) bool { return !passes(c) && !s.mayLeadToChosen(c) })
 	if p.Below, err = s.pointsIn(ctx, f.Instance.Ref.Hub, children, passes); err != nil || !own && len(p.Below) == 0 {
 		return nil, err
@@ -194,6 +200,24 @@ func (s *search) pointIn(ctx context.Context, f api.Forecast, passed bool) (*his
 		s.pointed[p.Instance], s.cached = f, s.cached+f.Instance.HistoryEvents
 	}
 	return p, nil
+}
+
+// coverLater lets a job leave the completed children after the point to a run, if its rewind decides about them. The
+// release has often run those, too.
+func (s *search) coverLater(ctx context.Context, f api.Forecast, passes func(history.WantedChild) bool) error {
+	decided := make(map[string]bool)
+	for _, d := range s.guard.Decisions {
+		decided[d.Step] = true
+	}
+	for _, line := range cmp.Or(f.Rewind.Plan, &history.Plan{}).Steps {
+		decided[line.Name] = decided[line.Name] || line.Reason == history.ReasonMessage
+	}
+	later := slices.DeleteFunc(slices.Clone(f.Rewind.AllChildren), func(c history.WantedChild) bool { return passes(c) || !c.MustExist || !decided[c.Name] })
+	later, err := s.withDescendants(ctx, f.Instance.Ref.Hub, later)
+	for _, c := range later {
+		s.chosen = append(s.chosen, c.ID)
+	}
+	return err
 }
 
 // pointsIn is [search.pointIn] for the children of a run.

@@ -29,6 +29,8 @@ type Source struct {
 	Status   func(context.Context, api.StatusRequest) (api.Instance, error)
 	// Job is set if a job asks that chooses points.
 	Job *InJob
+	// Reason is that of a rewind.
+	Reason string
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, api.Instance, history.QueueAge) (string, error)
 	// HasSaga reports whether the code of an instance has registered an undo, or nobody can tell.
@@ -85,8 +87,8 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 			return RewindPlan{}, err
 		}
 	}
-	if t.action == history.Rewind && t.out.Refusal == "" {
-		if err := errors.Join(t.checkLaterChildren(ctx, req.Instance.Hub), t.checkChosenIDs(ctx, req.Instance.Hub)); err != nil {
+	if t.action == history.Rewind && t.out.Refusal == "" && !t.choice.AllowsRepeats() {
+		if err := t.checkChosenIDs(ctx, req.Instance, false, t.plan.childrenAnew()); err != nil {
 			return RewindPlan{}, err
 		}
 	}
@@ -137,7 +139,6 @@ type rewoundTree struct {
 
 	out       RewindPlan
 	plan      treePlan
-	later     laterChildren
 	sum       history.RewindForecast // its lists have the same bounds as for one instance
 	events    int64                  // that were read
 	read      int                    // of sum.Children
@@ -146,6 +147,7 @@ type rewoundTree struct {
 	running, purged, refused, reopened int
 	firstRefusal                       string
 	unread                             string // the first reason why the plan of a restart or a fork lacks steps
+	takenID                            string // see chosenids.go
 	// repeats counts the objections that the permission to repeat work would overrule, if the refusal begins with one.
 	repeats int
 }
@@ -388,9 +390,6 @@ func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
 
 func (t *rewoundTree) addRewound(f api.Forecast, conditional bool) {
 	one, sum := f.Rewind, &t.sum
-	if t.action == history.Rewind {
-		t.noteLaterChildren(one)
-	}
 	t.events += f.Instance.HistoryEvents
 	if f.Instance.HasDroppedEvents {
 		t.missed = append(t.missed, f.Instance.Ref.ID)

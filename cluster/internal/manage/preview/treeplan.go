@@ -44,3 +44,13 @@ func (p *treePlan) correct(child history.InstanceID, fate history.StepFate, reas
 		}
 	}
 }
+
+// childrenAnew returns the children of a rewind that have run, and start from their beginning.
+func (p *treePlan) childrenAnew() (all []history.WantedChild) {
+	for _, s := range p.Steps {
+		if s.Kind == history.StepChild && s.Reason == history.ReasonNewKey {
+			all = append(all, history.WantedChild{Parent: s.Instance, ID: s.Target, Name: s.Name})
+		}
+	}
+	return all
+}

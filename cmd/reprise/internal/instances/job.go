@@ -148,7 +148,7 @@ func printJob(p *cli.Program, j client.Job) error {
 		row("Done", fmt.Sprint(j.Done))
 	}
 	if j.Skipped > 0 {
-		row("Skipped", fmt.Sprintf("%d, which were gone, had another status or no such step, had gone back to it before, or were left to their parents", j.Skipped))
+		row("Skipped", fmt.Sprintf("%d, which were gone, had another status or no such step, or were left to their parents", j.Skipped))
 	}
 	if j.Failed > 0 {
 		row("Failed", fmt.Sprint(j.Failed))

@@ -161,7 +161,7 @@ var choiceHelp = map[history.Choice]string{
 	history.KeepResult:     "give the code the old result of the steps with this `name`, even for another input",
 	history.Ignore:         "go on, whatever becomes of the steps with this `name` or number: the failed and new steps that wait for them run, and with another input they act twice",
 	history.Redo:           "run the steps with this `name` or number again with new keys, although they have succeeded",
-	history.Deliver:        "deliver the events and updates with this `name` again, although they came after a step that is redone",
+	history.Deliver:        "let the events and updates with this `name`, or those in such sub-orchestrations, count although they came after a step that is redone",
 	history.Drop:           "drop the events and updates with this `name` that came after a step that is redone",
 }
 
