@@ -12,7 +12,7 @@ type Forked = api.Forked
 
 // ForkOptions are the options of [Client.ForkWith].
 type ForkOptions struct {
-	ID history.InstanceID // of the fork; empty: a random one
+	ID history.InstanceID // of the fork; empty: the node chooses one
 	// Undone says what happens to steps that a saga has undone after the event. To redo them, the fork begins before
 	// the first of their results.
 	Undone history.Undone

@@ -43,8 +43,8 @@ type RestartOption func(*api.RestartParams)
 // AllowRepeats accepts that a restart repeats steps that may have had their effect.
 func AllowRepeats() RestartOption { return func(p *api.RestartParams) { p.AllowRepeats = true } }
 
-// AsNew restarts an instance under another ID, and leaves the old one as it is, live or ended. An
-// empty ID becomes a random one.
+// AsNew restarts an instance under another ID, and leaves the old one as it is, live or ended. If
+// the ID is empty, the node chooses one, and a further restart or fork of the instance needs [AllowRepeats].
 func AsNew(id history.InstanceID) RestartOption {
 	return func(p *api.RestartParams) { p.NewID, p.RandomID = id, id == "" }
 }

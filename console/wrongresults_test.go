@@ -70,7 +70,7 @@ func TestBulkRewindFromAStepTakesOpenRuns(t *testing.T) {
 	withClaims(t, func(s *site, _ func(history.InstanceID)) {
 		form := s.dialog(s.clickOn(claims, "Rewind from a step"), "Name of the step")
 		form.Set("from", "ask")
-		job := s.dialog(s.clickOn("act?"+form.Encode(), "Drop it"), "Changes 2 instances")
+		job := s.dialog(s.clickOn("act?deliver=archive&"+form.Encode(), "Drop it"), "Changes 2 instances")
 		s.confirm(job, `from="ask"`)
 	})
 }
@@ -88,14 +88,14 @@ func TestSecondRewindKeepsAnEarlierApproval(t *testing.T) {
 	withClaims(t, func(s *site, approve func(history.InstanceID)) {
 		s.confirm(s.dialog("action=rewind&id=claim-2&from=ask&drop=approval", ""), "claim-2")
 		approve("claim-2")
-		s.dialog("action=rewind&id=claim-2&from=pay", `id="confirm"`)
+		s.dialog("action=rewind&id=claim-2&from=pay&deliver=archive", `id="confirm"`)
 		s.dialog("action=rewind&id=claim-2&from=ask", "may be an answer to its old result")
 	})
 }
 
 func TestAMessageIsDecidedBeforeAPaymentCanBeIgnored(t *testing.T) {
 	withClaims(t, func(s *site, _ func(history.InstanceID)) {
-		for _, view := range []string{claims + "&from=ask", "act?hub=shop&action=rewind&id=claim-1&from=ask"} {
+		for _, view := range []string{claims + "&from=ask&deliver=archive", "act?hub=shop&action=rewind&id=claim-1&from=ask&deliver=archive"} {
 			if page := s.ask(view, nil).Body.String(); strings.Contains(page, "ignore=pay") {
 				t.Errorf("%s offers to ignore the payment", view)
 			}

@@ -75,6 +75,7 @@ const (
 	// Redo runs a step that has succeeded again, with a new key. [Guard].From decides that for its own step.
 	Redo Choice = "redo"
 	// Deliver gives the code the events and updates with a name again, although they came after a step that is redone.
+	// With the name of a sub-orchestration that ran after that step, it lets that one keep its messages and expired waits.
 	Deliver Choice = "deliver"
 	// Drop withholds them.
 	Drop Choice = "drop"

@@ -17,33 +17,10 @@ import (
 // Anew is [Rewind] for a restart or a fork, which runs under the ID as. Empty: it gets a random one.
 func Anew(ctx context.Context, root api.Forecast, c history.Change, as history.InstanceID, from Source) (RewindPlan, error) {
 	t := rewoundTree{search: newSearch(from, c.Undone, c.Guard), action: c.Action, as: as}
-	t.out.Found, t.out.Undone = &api.RewindFindings{Execution: root.Instance.Execution}, root.Rewind.Undone
-	t.plan, t.out.Events = newTreePlan(root.Rewind.Plan), root.Rewind.Events
-	if t.plan.Point == history.PointMissing { // nothing else matters then
-		t.refuse(strings.TrimPrefix(root.Obstacle, notRewindable), objectionsOf(root.Rewind)...)
-		return t.finish(ctx, root)
-	}
-	displaced, err := t.displacement(ctx, root)
-	if err != nil {
+	root.Obstacle, t.out.Events = strings.TrimPrefix(root.Obstacle, notRewindable), root.Rewind.Events
+	if err := t.addRoot(ctx, nil, root); err != nil {
 		return RewindPlan{}, err
 	}
-	switch {
-	case displaced != "":
-		t.refuse(displaced, history.ObjectionDisplaced)
-	case root.Rewind.Plan == nil:
-		t.addUnplanned(root)
-	}
-	if err := t.askSchedule(ctx, root.Instance); err != nil { // first, because it may object to what no flag overcomes
-		return RewindPlan{}, err
-	}
-	if root.Obstacle != "" {
-		t.refuse(strings.TrimPrefix(root.Obstacle, notRewindable), objectionsOf(root.Rewind)...)
-	}
-	ref := root.Instance.Ref
-	if err := errors.Join(t.checkCopy(ctx, ref), t.checkShared(ctx, root), t.checkChosenIDs(ctx, ref, as != ref.ID, root.Rewind.Children)); err != nil {
-		return RewindPlan{}, err
-	}
-	t.addRewound(root, false)
 	return t.finish(ctx, root)
 }
 

@@ -64,7 +64,7 @@ func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard
 	t, named := rewoundTree{search: newSearch(from, choice, guard.With()), action: history.Rewind}, root.Instance.Ref
 	req, root, err := t.start(ctx, root)
 	if err == nil {
-		err = t.addRoot(ctx, req, root)
+		err = t.addRoot(ctx, req.Found, root)
 	}
 	if err != nil {
 		return RewindPlan{}, err
@@ -189,8 +189,8 @@ func (t *rewoundTree) noteUnnamed() {
 
 var notRewindable = api.ErrNotRewindable.Error() + ": "
 
-func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f api.Forecast) error {
-	t.out.Found, t.out.Undone = cmp.Or(req.Found, &api.RewindFindings{Execution: f.Instance.Execution}), f.Rewind.Undone
+func (t *rewoundTree) addRoot(ctx context.Context, found *api.RewindFindings, f api.Forecast) error {
+	t.out.Found, t.out.Undone = cmp.Or(found, &api.RewindFindings{Execution: f.Instance.Execution}), f.Rewind.Undone
 	t.plan = newTreePlan(f.Rewind.Plan)
 	t.out.Found.Open = !f.Instance.Status.Ended()
 	if t.plan.Point == history.PointMissing || t.lost { // nothing else matters then
@@ -206,15 +206,22 @@ func (t *rewoundTree) addRoot(ctx context.Context, req api.ForecastRequest, f ap
 		t.out.Undone = nil // no choice helps
 		t.refuse(displaced, history.ObjectionDisplaced)
 	}
-	t.guardAlone(f.Instance)
-	if err := t.askSchedule(ctx, f.Instance); err != nil {
+	if t.action == history.Rewind {
+		t.guardAlone(f.Instance)
+	} else if displaced == "" && f.Rewind.Plan == nil {
+		t.addUnplanned(f)
+	}
+	if err := t.askSchedule(ctx, f.Instance); err != nil { // first, because it may object to what no flag overcomes
 		return err
 	}
 	if f.Obstacle != "" {
 		t.refuse(f.Obstacle, objectionsOf(f.Rewind)...)
 	}
-	t.addRewound(f, false)
-	return nil
+	if t.addRewound(f, false); t.action == history.Rewind {
+		return nil
+	}
+	ref := f.Instance.Ref
+	return errors.Join(t.checkCopy(ctx, ref), t.checkShared(ctx, f), t.checkChosenIDs(ctx, ref, t.as != ref.ID, f.Rewind.Children))
 }
 
 // checkKeptResults refuses to repeat a step that the operator has meant to keep. If another step with its name has a

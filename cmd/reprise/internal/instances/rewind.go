@@ -75,10 +75,10 @@ func rewindCommand(p *cli.Program, cmd *cobra.Command) *cobra.Command {
 	case history.Restart:
 		names = nil
 		flags.StringVar((*string)(&r.as), "id", "", "`ID` of the new instance (default: that of the old one)")
-		flags.BoolVar(&r.change.NewIDs, "new-id", false, "give the new instance a random ID")
+		flags.BoolVar(&r.change.NewIDs, "new-id", false, "give the new instance a generated ID")
 	case history.Fork:
 		names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "from") && name != string(history.Redo) })
-		flags.StringVar((*string)(&r.as), "id", "", "`ID` of the fork (default: a random one)")
+		flags.StringVar((*string)(&r.as), "id", "", "`ID` of the fork (default: a generated one)")
 		flags.IntVar(&r.event, "event", 0, "the `position` of the last event that the fork gets")
 	}
 	if len(names) > 0 {
