@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"cmp"
+
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
@@ -12,18 +14,18 @@ func ForecastAnew(s Reader, a Address, r *Record, action history.Action, o Rewin
 	if err != nil {
 		return history.RewindForecast{Unread: err.Error()}, nil
 	}
-	plan, err := p.PlanAnew(a.ID, action, rewind.Options{Choice: o.Undone, Guard: o.Guard, FailuresOnly: o.BelowRerunLevel})
-	f.Plan, f.Unrepeatable = plan.Table, plan.Unrepeatable
+	plan, err := rewind.NewPlan(p.Past, rewind.Options{Action: action, Choice: o.Undone, Guard: o.Guard, FailuresOnly: o.BelowRerunLevel})
+	anew, repeats := plan.SettleAnew(a.ID)
+	err = cmp.Or(err, repeats)
+	f.Plan, f.Unrepeatable = plan.Table(a.ID, err), plan.Unrepeatable
 	if o.WithParent && !r.InFirstExecution() {
 		f.Unread = "it has continued as new, and would begin with its first execution"
 	}
-	for _, c := range plan.Children[:min(len(plan.Children), history.MaxWantedChildren)] {
-		f.Children = append(f.Children, history.WantedChild{Parent: a.ID, ID: c.Target, Name: c.Name})
+	f.Children = anew.Children[:min(len(anew.Children), history.MaxWantedChildren)]
+	if f.MoreChildren = len(anew.Children) - len(f.Children); action != history.Fork {
+		return f, err
 	}
-	if f.MoreChildren = len(plan.Children) - len(f.Children); action != history.Fork {
-		return f, rewind.NotRewindable(err)
-	}
-	f.Undone, f.Shared, f.InSaga = rewind.UndoneSteps(a.ID, plan.Undone), plan.Shared, r.hasSaga || r.BelowSaga || len(p.Undos) > 0
+	f.Undone, f.Shared, f.InSaga = rewind.UndoneSteps(a.ID, plan.Undone), anew.Shared, r.hasSaga || r.BelowSaga || len(p.Undos) > 0
 	f.NeedsNotes = (r.Status == history.Failed || r.Status == history.Canceled) && p.MayLackNotes() && p.ActedSince(plan.Cut)
 	hasPlace := true
 	for _, events := range p.Rows[:plan.Cut] {
@@ -32,5 +34,5 @@ func ForecastAnew(s Reader, a Address, r *Record, action history.Action, o Rewin
 	if r.Place != nil && hasPlace {
 		f.QueueAge = r.QueueAge()
 	}
-	return f, rewind.NotRewindable(err)
+	return f, err
 }

@@ -25,7 +25,6 @@ type Fork struct {
 	size    historySize
 	past    *rewind.Past
 	started *history.ExecutionStarted
-	cancel  *history.Event // the first request to end
 }
 
 // ReadStored calls fn with the episodes from ≤ episode < to, and their events without large payloads, until it
@@ -65,10 +64,6 @@ func ReadFork(rows [][]byte, payloads []history.PayloadRow, of history.InstanceI
 			switch b := e.Body.(type) {
 			case *history.ExecutionStarted:
 				f.started = b
-			case *history.ExecutionCancelRequested:
-				if f.cancel == nil {
-					f.cancel = &e
-				}
 			case *history.ExecutionCompleted:
 				return nil, fmt.Errorf("%w: the orchestration has ended there", history.ErrNotForkable)
 			}
@@ -167,13 +162,8 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	r.Bytes, r.Saved, r.SavedSent = f.size.bytes, f.size.saved, f.size.savedSent
 	s.Delete(marker)
 	r.Status = history.Running
-	r.measure(f.past.Rows)
-	r.Looks.recallLooks(f.past.Rows)
-	if err := r.recallUntaken(f.past.Rows); err != nil {
+	if err := r.recall(f.past.Rows); err != nil {
 		return fx, err
-	}
-	if f.cancel != nil {
-		r.CancelRequested, r.CancelReason = f.cancel.Time, f.cancel.Body.(*history.ExecutionCancelRequested).Reason
 	}
 	begin := arrivedEvent(now, &history.ExecutionRewound{Execution: r.Execution, Fork: a.ID})
 	storeMessage(s, a, r, &InboxMessage{Event: begin}, r.nextNumber(), rows.UnsplitBytes)

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -111,7 +110,7 @@ func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Optio
 
 // raiseGuard begins the guard of a rewind. The record must have the new execution, and the inbox its messages.
 func (w *rewinding) raiseGuard() error {
-	if err := forgetReruns(w, w.a, w.r, w.Past.Execution); err != nil {
+	if err := forgetGroups(w, w.r, rerunsPrefix(w.a, w.Past.Execution)); err != nil {
 		return err
 	}
 	g := &guard{}
@@ -119,7 +118,7 @@ func (w *rewinding) raiseGuard() error {
 		g = w.r.guard
 		g.shown = 0
 		g.stopped = g.stopped.Add(w.pause) // the rewind itself moves the deadline by that
-	} else if err := w.forgetPark(); err != nil {
+	} else if err := forgetGroups(w, w.r, rows.KeptPrefix(w.a, stoppedGroup), rows.KeptPrefix(w.a, impasseGroup)); err != nil {
 		return err
 	}
 	g.choices, g.claims, g.firstNew = &history.Guard{Decisions: w.Guard.Decisions}, w.Claims(w.holdsAll), w.r.NextMessage-uint64(len(w.untaken))
@@ -127,15 +126,6 @@ func (w *rewinding) raiseGuard() error {
 		g.reason, g.hadSections = w.reason, w.HasEarlierSteps() || slices.ContainsFunc(w.Past.Rows[w.Cut:], requestsLock)
 	}
 	return w.keepReruns()
-}
-
-// forgetPark deletes what is left of a run that has waited for a decision.
-func (w *rewinding) forgetPark() error {
-	stopped, err := readHeld(w, w.a, stoppedGroup)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(forgetGroup(w, w.r, rows.KeptPrefix(w.a, stoppedGroup), len(stopped)), deleteKept(w, w.r, impasseKey(w.a)))
 }
 
 // hold holds back a step for which the code waits at the cut.

@@ -29,33 +29,33 @@ func rerunStack(a Address, r *Record, s *history.PlannedStep, input uint64) []by
 }
 
 // keepReruns writes the rows.
-func (w *rewinding) keepReruns() error {
+func (w *rewinding) keepReruns() (err error) {
 	heights, inline := make(map[string]int32), w.inlineBytes()
 	for _, step := range slices.Backward(w.Reruns()) {
-		if w.r.guard.claims == nil && !step.IsDormant() || step.IsRedone() {
+		if w.r.guard.claims == nil && !step.IsDormant() && !step.IsRedone() {
 			continue
 		}
-		if d := step.Activity; d != nil {
-			intent, _ := history.IntentOf(d.Body)
-			k := kept{Intent: intent, Input: history.PayloadOf(d.Body), Mark: step.Mark}
-			if err := keepBeside(w, w.r, intentPrefix(w.a, intent), d.ID, k, inline); err != nil {
+		k := kept{Mark: step.Mark}
+		if step.Decided != nil {
+			if k.Input, err = w.keepOldInput(step, inline); err != nil {
 				return err
+			} else if !step.IsRedone() { // with another input, an undone step is a new one
+				continue
 			}
-			continue
 		}
-		stack := rerunStack(w.a, w.r, step.Step, step.Input)
-		if err := keep(w, w.r, keptKey(stack, heights[string(stack)]), kept{Mark: step.Mark}, inline); err != nil {
+		stack := rerunStack(w.a, w.r, step.Step, step.Match)
+		if err := keep(w, w.r, keptKey(stack, heights[string(stack)]), k, inline); err != nil {
 			return err
 		}
 		heights[string(stack)]++
 	}
-	return w.keepRedos(inline)
+	return nil
 }
 
 // takeRerun returns the mark of the rerun for which the code asks, and deletes its row. If there is none, it returns asked.
 // id is the decision.
 func takeRerun(s Store, a Address, r *Record, asked *rewind.Mark, id int32, input history.Payload) (*rewind.Mark, error) {
-	k, err := popRerun(s, a, r, asked.Step, placeOfRedo(id), 0, xxhash.Sum64(input))
+	k, err := popRerun(s, a, r, asked.Step, rewind.PlaceOfRedo(id), 0, xxhash.Sum64(input))
 	if k == nil || err != nil {
 		return asked, err
 	}
@@ -85,17 +85,4 @@ func popRerun(s Store, a Address, r *Record, step *history.PlannedStep, inputs .
 		return k, deleteKept(s, r, top)
 	}
 	return nil, err
-}
-
-// forgetReruns deletes the rows for which an execution has not asked.
-func forgetReruns(s Store, a Address, r *Record, e history.ExecutionID) error {
-	prefix, n := rerunsPrefix(a, e), 0
-	err := rows.ScanWhole(s, prefix, rows.PrefixEnd(prefix), func(_, _ []byte, _ int) (bool, error) {
-		n++
-		return true, nil
-	})
-	if err != nil {
-		return err
-	}
-	return forgetGroup(s, r, prefix, n)
 }

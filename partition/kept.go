@@ -259,13 +259,22 @@ func keepLate(s Store, a Address, r *Record, outcome history.Event, inline int) 
 // takes only so many pieces of large rows in a row.
 const maxCopiedBytes = 64 << 20
 
-// forgetGroup deletes the n rows that readKeptByID has returned.
-func forgetGroup(s Store, r *Record, prefix []byte, n int) error {
-	if n == 0 {
-		return nil
+// forgetGroups deletes the rows with some prefixes.
+func forgetGroups(s Store, r *Record, prefixes ...[]byte) error {
+	for _, prefix := range prefixes {
+		before := r.Kept
+		err := rows.ScanWhole(s, prefix, rows.PrefixEnd(prefix), func(_, _ []byte, _ int) (bool, error) {
+			r.Kept--
+			return true, nil
+		})
+		if err == nil && r.Kept < before {
+			err = rows.DeleteAll(s, prefix, rows.PrefixEnd(prefix))
+		}
+		if err != nil {
+			return err
+		}
 	}
-	r.Kept -= int64(n)
-	return rows.DeleteAll(s, prefix, rows.PrefixEnd(prefix))
+	return nil
 }
 
 // forgetKept deletes what an instance has kept.

@@ -84,7 +84,7 @@ func (w *rewinding) forgetLate() error {
 		return d != nil && (d.Body.Kind() == history.KindEntityOperationCalled || d.IsWork()) && d.Row < w.Cut && !d.IsOpen(w.Cut)
 	})
 	if len(used) == len(w.late) {
-		return forgetGroup(w.Store, w.r, prefix, len(used))
+		return forgetGroups(w.Store, w.r, prefix)
 	}
 	for _, id := range used {
 		if err := deleteKept(w.Store, w.r, keptKey(prefix, id)); err != nil {

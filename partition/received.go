@@ -38,7 +38,7 @@ func ReadReceived(s Reader, a Address, r *Record) (*Received, error) {
 	if err != nil {
 		return nil, err
 	}
-	inbox, _, err := readUntaken(s, a)
+	inbox, err := readUntaken(s, a)
 	if err != nil {
 		return nil, fmt.Errorf("read the unread events of %s: %w", a, err)
 	}

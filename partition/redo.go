@@ -8,43 +8,25 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// Each [rewind.Redo] has a row among the reruns, which the code takes with any input. It may also have a kept row with its old
+// Each step that [rewind.Mark.IsRedone] has a row among the reruns, which the code takes with any input. It may also have a kept row with its old
 // input, but without an outcome. The step runs once, so taking either row deletes the other.
 
-// keepRedos writes the rows.
-func (w *rewinding) keepRedos(inline int) error {
-	heights := make(map[string]int32)
-	for _, step := range slices.Backward(w.Redos()) {
-		k, place := kept{Mark: step.Mark}, uint64(0)
-		if d := step.Decided; d != nil {
-			// Only a step that may have acted is found if a time in its input differs.
-			old := kept{TaskKey: history.TaskKey(history.RewoundExecution(w.r.Execution+"/redo"), d.ID), Input: history.PayloadOf(d.Body), Unclear: true, Mark: step.Mark}
-			if old.Intent, _ = history.IntentOf(d.Body); d.Local != nil {
-				old.Intent, old.Input = history.LocalIntent(d.Name(), d.Local.Digest), d.Local.Input
-			}
-			key, err := freeKeptKey(w, intentPrefix(w.a, old.Intent), d.ID)
-			if err == nil {
-				err = keep(w, w.r, key, old, inline)
-			}
-			if err != nil {
-				return err
-			}
-			k.Input = key[len(rows.Key(w.a, TableKept, 0)):]
-		}
-		if step.InPlace {
-			place = placeOfRedo(step.Step.Number)
-		}
-		stack := rerunStack(w.a, w.r, step.Step, place)
-		if err := keep(w, w.r, keptKey(stack, heights[string(stack)]), k, inline); err != nil {
-			return err
-		}
-		heights[string(stack)]++
+// keepOldInput writes the kept row of a rerun, and returns the end of its key.
+func (w *rewinding) keepOldInput(step rewind.Rerun, inline int) (ref []byte, _ error) {
+	d := step.Decided
+	old := kept{Input: history.PayloadOf(d.Body), Mark: step.Mark}
+	if old.Intent, _ = history.IntentOf(d.Body); d.Local != nil {
+		old.Intent, old.Input = history.LocalIntent(d.Name(), d.Local.Digest), d.Local.Input
 	}
-	return nil
+	if step.IsRedone() { // only a step that may have acted is found if a time in its input differs
+		old.TaskKey, old.Unclear = history.TaskKey(history.RewoundExecution(w.r.Execution+"/redo"), d.ID), true
+	}
+	key, err := freeKeptKey(w, intentPrefix(w.a, old.Intent), d.ID)
+	if err != nil {
+		return nil, err
+	}
+	return key[len(rows.Key(w.a, TableKept, 0)):], keep(w, w.r, key, old, inline)
 }
-
-// placeOfRedo stands for the input in the key of a step that is [rewind.Redo].InPlace.
-func placeOfRedo(number int32) uint64 { return ^uint64(number) }
 
 // takeOldInput deletes the kept row that belongs to a rerun, if it has one. It returns false if the code has taken that.
 func takeOldInput(s Store, a Address, r *Record, rerun *kept) (bool, error) {
@@ -61,7 +43,7 @@ func forgetRedo(s Store, a Address, r *Record, k *kept) error {
 	if k == nil || !k.hasInput() || !k.Mark.IsRedone() {
 		return nil
 	}
-	_, err := popRerun(s, a, r, k.Mark.Step, placeOfRedo(k.Mark.Step.Number), 0)
+	_, err := popRerun(s, a, r, k.Mark.Step, rewind.PlaceOfRedo(k.Mark.Step.Number), 0)
 	return err
 }
 

@@ -83,10 +83,7 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 	if err := w.forgetLate(); err != nil {
 		return fx, err
 	}
-	if err := forgetGroup(s, r, triesPrefix(a, r.Execution), w.shared); err != nil {
-		return fx, err
-	}
-	if err := forgetGroup(s, r, rows.KeptPrefix(a, untakenGroup), w.untakenRows); err != nil {
+	if err := forgetGroups(s, r, triesPrefix(a, r.Execution), rows.KeptPrefix(a, untakenGroup)); err != nil {
 		return fx, err
 	}
 	if err := w.keepDecisions(); err != nil {
@@ -100,7 +97,6 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 	if err := w.shorten(); err != nil {
 		return fx, err
 	}
-	w.recallCancellation()
 	if err := w.keepTries(); err != nil {
 		return fx, err
 	}
@@ -139,7 +135,6 @@ type rewinding struct {
 	sizes  []historySize   // see [storedPast]
 	extra  []byte          // of the event of the rewind
 	late   map[int32]*kept // outcomes that came too late for the history
-	shared int             // rows for the tries of activities
 	now    time.Time
 	pause  time.Duration // since the end; timers stood still
 	reason string
@@ -148,9 +143,8 @@ type rewinding struct {
 	// holdsAll is set if the open work waits for the first turn, even if there is nothing to claim.
 	holdsAll bool
 	// untaken are the events that were in the inbox at the end, or came later.
-	untaken     []history.Event
-	untakenRows int
-	movable     []movableUpdate
+	untaken []history.Event
+	movable []movableUpdate
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress
@@ -174,34 +168,26 @@ func (w *rewinding) shorten() error {
 		r.Deadline = r.Deadline.Add(w.pause)
 	}
 	r.Buffered, r.BufferedBytes, r.Untaken, r.unseenUpdates = 0, 0, nil, nil
-	r.measure(w.Past.Rows[:w.Cut])
-	r.Looks.recallLooks(w.Past.Rows[:w.Cut])
 	r.setHistorySize(w.sizes[w.Cut])
-	return r.recallUntaken(w.Past.Rows[:w.Cut])
+	return r.recall(w.Past.Rows[:w.Cut])
 }
 
-// recallCancellation lets the record show a cancellation that the rewind keeps.
-func (w *rewinding) recallCancellation() {
-	w.r.CancelRequested, w.r.CancelReason = time.Time{}, ""
-	for _, events := range w.Past.Rows[:w.Cut] {
-		for _, e := range events {
-			if b, ok := e.Body.(*history.ExecutionCancelRequested); ok && w.r.CancelRequested.IsZero() {
-				w.r.CancelRequested, w.r.CancelReason = e.Time, b.Reason
-			}
-		}
-	}
-}
-
-// measure sets what the record says about the length and the rules of the history.
-func (r *Record) measure(rows [][]history.Event) {
+// recall sets what the record says about the history with which a rewind or a fork begins.
+func (r *Record) recall(rows [][]history.Event) error {
 	r.Episodes, r.Events, r.LastID, r.Edition, r.EditionUnknown = int64(len(rows)), 0, history.NoID, 0, false
+	r.CancelRequested, r.CancelReason = time.Time{}, ""
 	for _, events := range rows {
 		r.Edition = cmp.Or(r.Edition, history.EditionIn(events))
 		r.Events += int64(len(events))
 		for _, e := range events {
 			r.LastID = max(r.LastID, e.ID)
+			if b, ok := e.Body.(*history.ExecutionCancelRequested); ok && r.CancelRequested.IsZero() {
+				r.CancelRequested, r.CancelReason = e.Time, b.Reason
+			}
 		}
 	}
+	r.Looks.recallLooks(rows)
+	return r.recallUntaken(rows)
 }
 
 // returnMessages puts what had arrived back into the inbox, without the failures, the refused updates, and what is dropped.

@@ -33,26 +33,16 @@ func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f history.
 	if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld && (!r.HasPlace() || r.Place.Displaced) {
 		f.QueueAge = r.QueueAge()
 	}
-	w.CountSteps(a.ID, &f, func(e history.Event) bool { return refusedCall(r, e) != nil })
-	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
+	isRefused := func(e history.Event) bool { return refusedCall(r, e) != nil }
+	w.CountSteps(a.ID, &f, isRefused)
 	if o.Search {
 		for _, d := range w.Past.Children() {
 			b := d.Body.(*history.SubOrchestrationInstanceCreated)
 			f.AllChildren = append(f.AllChildren, history.WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Task: d.ID, MustExist: d.HasResult()})
 		}
 	}
-	points := w.childPoints()
-	ran, canceled, taken := w.Past.ChildrenThatRan(), w.Past.CanceledChildren(), w.TakenIDs()
-	for _, d := range w.Past.InDecidedOrder() {
-		b, ok := d.Body.(*history.SubOrchestrationInstanceCreated)
-		if !ok || d.Skipped || d.Void || !w.RunsAgain(d) || wanted[b.Instance] || refusedCall(r, d.Event) != nil {
-			continue
-		}
-		wanted[b.Instance] = true
-		c := history.WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: d.Row >= w.Cut, MustExist: ran[b.Instance], Canceled: canceled[b.Instance]}
-		if last := taken[b.Instance]; last != nil {
-			c.TakenIn, c.TakenTask = last.EndedUnder, last.ID
-		}
+	points, wanted := w.childPoints(), w.WantedChildren(a.ID, isRefused)
+	for _, c := range wanted {
 		if c.Point = points[c.ID]; c.Point == nil { // an earlier rewind may have left one
 			var unread error
 			if c.Point, unread = readChildPoint(s, a, r, c.ID); unread != nil {
@@ -60,7 +50,7 @@ func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f history.
 			}
 		}
 		if c.Point != nil || len(f.Children) < history.MaxWantedChildren {
-			f.Children = append(f.Children, c)
+			f.Children = append(f.Children, *c)
 		}
 	}
 	f.MoreChildren = len(wanted) - len(f.Children)

@@ -79,7 +79,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 
 // readEarlier reads what the instance has besides its history.
 func (w *rewinding) readEarlier(s Reader) (e rewind.Earlier, err error) {
-	if w.untaken, w.untakenRows, err = readUntaken(s, w.a); err != nil {
+	if w.untaken, err = readUntaken(s, w.a); err != nil {
 		return e, err
 	}
 	w.Past.HasUntaken = len(w.untaken) > 0
@@ -95,7 +95,6 @@ func (w *rewinding) readEarlier(s Reader) (e rewind.Earlier, err error) {
 		}
 	}
 	e.Tries, err = readSharedTries(s, w.a, w.r)
-	w.shared = len(e.Tries)
 	return e, err
 }
 

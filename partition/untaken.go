@@ -198,7 +198,7 @@ func KeepLateEvent(s Store, a Address, r *Record, e history.Event) (bool, error)
 }
 
 // readUntaken returns the events that are kept for a rewind, and the number of their rows.
-func readUntaken(s Reader, a Address) (all []history.Event, count int, err error) {
+func readUntaken(s Reader, a Address) (all []history.Event, err error) {
 	prefix := rows.KeptPrefix(a, untakenGroup)
 	err = rows.ScanWhole(s, prefix, rows.PrefixEnd(prefix), func(_, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(slices.Clone(value))
@@ -206,10 +206,10 @@ func readUntaken(s Reader, a Address) (all []history.Event, count int, err error
 			return false, err
 		}
 		events, err := history.DecodeEvents(k.Outcome)
-		all, count = append(all, events...), count+1
+		all = append(all, events...)
 		return true, err
 	})
-	return all, count, err
+	return all, err
 }
 
 func untakenKey(a Address) []byte { return keptKey(rows.KeptPrefix(a, untakenGroup), 0) }

@@ -66,7 +66,7 @@ func TestRewindPaysOnceIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 			slept := o.Sleep(time.Minute)
 			_, err := kioskChild.Call(o, "90")
 			return errors.Join(slept, err)
-		}), effects: "pay-100 90"},
+		}), effects: "pay-100 90", fails: true},
 		"a late event after a redone step": {code: func(o *reprise.Orchestration, s *reprise.Saga) error {
 			_, reserved := reprise.Step(o, s, reserve, kioskUndo, "seat").Await(o)
 			paid := errors.Join(payInTime(o), o.Sleep(time.Hour))
@@ -90,9 +90,9 @@ func TestRewindPaysOnceIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 			}
 			return slept
 		}, effects: "voucher"},
-		"a second rewind goes back to an undo": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
+		"a second rewind stays behind an undo": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			return errors.Join(overbook(o, "seat"), payInTime(o), o.Sleep(time.Hour))
-		}, second: true, undone: history.KeepUndone, effects: "-seat invoice"},
+		}, second: true, undone: history.KeepUndone, effects: "-seat invoice", fails: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			underEachRules(t, func(t *testing.T, start starter, rules rules) {

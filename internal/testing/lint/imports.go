@@ -34,7 +34,7 @@ var foreign = []struct {
 }
 
 // pureForeign lists the other modules that the pure core may import.
-var pureForeign = []string{"github.com/cockroachdb/pebble/v2", "github.com/vmihailenco/msgpack/v5", "github.com/cespare/xxhash/v2"}
+var pureForeign = []string{"github.com/cockroachdb/pebble/v2", "github.com/vmihailenco/msgpack/v5", "github.com/cespare/xxhash/v2", "github.com/klauspost/compress/s2"}
 
 func (t *Tree) checkImports() []Finding {
 	var found []Finding

@@ -118,7 +118,7 @@ var bugs = []plantedBug{
 	{forgetsLock, "partition/rewindplan.go",
 		"(*history.EntityLockRequested); ok &&", "(*history.EntityLockRequested); ok && !BUG &&", []Rule{lockIsExclusive}, features{Guarded}},
 	{resendsCall, "partition/internal/rewind/objections.go",
-		"ok && w.isUnanswered(d)", "ok && !BUG && w.isUnanswered(d)", []Rule{callActsOnce}, features{Guarded, OldRules}},
+		"ok && d.Outcome == nil", "ok && !BUG && d.Outcome == nil", []Rule{callActsOnce}, features{Guarded, OldRules}},
 
 	{keepsKey, "partition/internal/rewind/stepkeys.go",
 		"if !key.IsZero() && !listed[key] {", "if !BUG && !key.IsZero() && !listed[key] {", []Rule{namedActsAnew}, features{Reruns, OwnNames}},

@@ -14,139 +14,69 @@ import (
 // A restart goes back to the beginning, and a fork to a point. Unlike a rewound run, they claim nothing: every later step
 // runs again with a new key, and every later message is dropped. So it is known beforehand what they may repeat.
 
-// Anew is the plan of a restart or a fork.
+// Anew is what a restart or a fork knows besides its plan.
 type Anew struct {
-	Way
-	Table *history.Plan
-	// Unrepeatable names the steps with AtMostOnce that may have acted, and run again.
-	Unrepeatable stepnames.List
 	// Shared names the steps that may have acted, and on whose results both a fork and its original rely.
 	Shared stepnames.List
 	// Children run again from their beginning. Only their own histories tell what that repeats.
-	Children []history.PlannedStep
+	Children []history.WantedChild
 }
 
-// PlanAnew returns the plan of an action, also if that is refused.
-func (p *Past) PlanAnew(of history.InstanceID, action history.Action, o Options) (a Anew, err error) {
-	if a.point = history.PointBeginning; action == history.Fork {
-		a.Way, err = p.forkWay(o)
-	}
-	a.Table = &history.Plan{Stage: history.PlanProposed, Point: a.point}
-	repeated := a.addSteps(p, o, err)
-	if err == nil && !o.Choice.AllowsRepeats() {
-		err = p.refuseRepeats(repeated)
-	}
-	a.Table.Steps = append(p.withUndoLines(a.Table.Steps, a.Undone, o.Choice), droppedLines(p.Rows[a.Cut:])...)
-	a.Table.Objections = ObjectionsOf(err)
-	for _, d := range o.Guard.With().Decisions {
-		if !slices.ContainsFunc(a.Table.Steps, func(s history.PlannedStep) bool {
-			return s.Before == history.WasUndone && (s.Name == d.Step || fmt.Sprint(s.Number) == d.Step)
-		}) {
-			a.Table.Unused = append(a.Table.Unused, d)
-		}
-	}
-	Finish(a.Table, of)
-	return a, err
-}
-
-// addSteps gives each step its line. It returns those that may have acted, and run again.
-func (a *Anew) addSteps(p *Past, o Options, refusal error) (repeated stepnames.List) {
-	undos, forgotten, steps := p.undosByStep(), make(map[*Undo]bool), p.steps()
-	for _, u := range a.Undone {
-		forgotten[u] = true
-	}
+// SettleAnew is [Plan.Settle] for a restart or a fork.
+func (w *Plan) SettleAnew(of history.InstanceID) (a Anew, _ error) {
+	w.failedIn, w.steps = w.Cut, slices.DeleteFunc(w.steps, func(s step) bool { return s.kind() == history.StepWait })
 	lastWithID := make(map[history.InstanceID]*Decision) // each try of a child replaces the history of the one before
-	for _, s := range steps {
-		if b, ok := s[0].Body.(*history.SubOrchestrationInstanceCreated); ok {
-			lastWithID[b.Instance] = s[0]
+	for _, s := range w.steps {
+		for _, d := range s {
+			d.Void, lastWithID[childOf(d)] = s.last().EndedIn() >= w.Cut, d
 		}
 	}
-	needsChoice := slices.Contains(ObjectionsOf(refusal), history.ObjectionUndone)
-	for _, s := range steps {
-		line, u, copied := s.describe(), undos[s.last().ID], s.last().EndedIn() < a.Cut
-		acted := line.Before == history.WasCompleted || line.Before == history.WasUnknown || line.Kind == history.StepChild && s.mayHaveActed()
-		if line.MayBeFrom = a.point != history.PointBeginning; u != nil {
-			line.Before, line.Failure = history.WasUndone, ""
-		}
-		switch line.Fate = history.FateKeep; {
-		case line.Kind == history.StepWait:
-			continue
-		case slices.Contains(a.unconfirmed, s[0]):
-			line.Fate, line.Reason, line.Choices = history.FateDecide, history.ReasonKeyUnread, []history.Choice{history.Redo}
-		case forgotten[u] && needsChoice:
-			line.Fate, line.Reason = history.FateDecide, history.ReasonUndone
-		case copied:
-			if line.Reason = whyUnchanged(line.Before); forgotten[u] {
-				line.Reason = history.ReasonRestored
-			}
-			if acted {
-				a.Shared = a.Shared.With(line.Name)
-			}
-		case s[0].Undo != nil && p.RowOf(s[0].Undo.Since) >= a.Cut:
-			line.Reason = history.ReasonUndoForgotten
+	w.markSteps()
+	w.dropMessages()
+	var repeated stepnames.List
+	for _, s := range w.steps {
+		switch m := w.marks[s.first()]; {
+		case !s.mayHaveActed(), m.IsForgottenUndo():
+		case !s[0].Void:
+			a.Shared = a.Shared.With(s.name())
+		case s.kind() == history.StepChild && lastWithID[m.Step.Target] == s[0]:
+			a.Children = append(a.Children, history.WantedChild{Parent: of, ID: m.Step.Target, Name: s.name()})
 		default:
-			if line.Fate, line.Reason = history.FateRun, history.ReasonNewKey; line.Kind == history.StepCall || line.Kind == history.StepMessage {
-				line.Reason = history.ReasonSentAgain
-			}
-			if acted && line.Kind == history.StepChild && lastWithID[line.Target] == s[0] {
-				a.Children = append(a.Children, line)
-			} else if acted {
-				if repeated = repeated.With(line.Name); s[0].isAtMostOnce() {
-					a.Unrepeatable = a.Unrepeatable.With(line.Name)
-				}
-				if !o.Choice.AllowsRepeats() {
-					line.Fate, line.Reason = history.FateDecide, history.ReasonActed
-				}
+			if repeated, s.first().repeats = repeated.With(s.name()), history.ReasonActed; s[0].isAtMostOnce() {
+				w.Unrepeatable = w.Unrepeatable.With(s.name())
 			}
 		}
-		if slices.Contains(s, a.from) {
-			a.Table.From = new(s.number())
-		}
-		a.Table.Steps = append(a.Table.Steps, s.withUndo(line, u))
 	}
-	return repeated
+	if err := w.refuseAnew(repeated); err != nil && !w.Choice.AllowsRepeats() {
+		return a, NotRewindable(fmt.Errorf("%w; %s", err, history.RepeatsAdvice))
+	}
+	return a, nil
 }
 
-// refuseRepeats objects to steps that would act twice, and to work that the history does not show.
-func (p *Past) refuseRepeats(repeated stepnames.List) error {
-	var r refusal
+// refuseAnew objects to steps that would act twice, and to work that the history does not show.
+func (w *Plan) refuseAnew(repeated stepnames.List) error {
+	var why []string
 	if len(repeated) > 0 {
-		r.add(history.ObjectionRepeats, fmt.Sprintf("%s may have acted, and would run again with new idempotency keys", repeated))
+		why = append(why, fmt.Sprintf("%s may have acted, and would run again with new idempotency keys", repeated))
 	}
-	if !p.End.Status.Ended() {
-		r.add(history.ObjectionRepeats, "it has not ended, so both runs would do the rest of its work, and either could undo a step of the other")
+	if !w.Past.End.Status.Ended() {
+		why = append(why, "it has not ended, so both runs would do the rest of its work, and either could undo a step of the other")
 	}
-	wasRewound := func(e history.Event) bool {
-		b, ok := e.Body.(*history.ExecutionRewound)
-		return ok && b.Fork == ""
+	if w.Past.LacksRewind || w.Past.wasRewound {
+		why = append(why, "it was rewound, and steps from before that may have acted")
 	}
-	if p.LacksRewind || slices.ContainsFunc(p.Rows, func(row []history.Event) bool { return slices.ContainsFunc(row, wasRewound) }) {
-		r.add(history.ObjectionRepeats, "it was rewound, and steps from before that may have acted")
-	}
-	if r.codes == nil {
-		return nil
-	}
-	r.text += "; " + history.RepeatsAdvice
-	return &r
+	return refuseRepeats(why...)
 }
 
-// droppedLines returns a line for each name among the events and updates of some episodes.
-func droppedLines(rows [][]history.Event) (lines []history.PlannedStep) {
-	seen := make(map[[2]string]bool)
-	for _, row := range rows {
-		for _, e := range row {
-			u, ok := history.UntakenOf(e)
-			kind := history.StepEvent
-			if u.Update {
-				kind = history.StepUpdate
-			}
-			if key := [2]string{string(kind), u.Name}; ok && !seen[key] {
-				seen[key] = true
-				lines = append(lines, history.PlannedStep{Number: history.NoID, Kind: kind, Name: u.Name, Before: history.WasReceived, Fate: history.FateDrop, Reason: history.ReasonDropped})
-			}
+// dropMessages gives the plan the first event and the first update of each name behind the cut.
+func (w *Plan) dropMessages() {
+	seen := make(map[history.Untaken]bool)
+	for _, e := range slices.Concat(w.Past.Rows[w.Cut:]...) {
+		u, ok := history.UntakenOf(e)
+		if name := (history.Untaken{Name: u.Name, Update: u.Update}); ok && !seen[name] {
+			seen[name], w.Messages = true, append(w.Messages, Message{e, u, history.Drop})
 		}
 	}
-	return lines
 }
 
 // forkWay returns where a fork begins, and the undos of which it would not know. To redo their steps, it begins before
@@ -186,8 +116,7 @@ func (p *Past) forkWay(o Options) (Way, error) {
 	if w.Cut == 0 {
 		return w, Refuse(history.ObjectionUndone, "a saga has undone the very first step; restart the orchestration under a new ID instead")
 	}
-	w.unconfirmed = p.unconfirmedRedos(w.Undone, o)
-	return w, refuseUnconfirmed(w.unconfirmed)
+	return w, p.refuseUnreadKeys(w.Undone, o)
 }
 
 // forkPoint returns the way to what a guard names. Without a point, its cut keeps all steps. A fork never gets the end.

@@ -7,7 +7,7 @@ import "github.com/reprise-run/reprise/history"
 
 // backOff describes the timers that an episode has started.
 type backOff struct {
-	atCut   bool // one is open there
+	atCut   bool // one is open there, so the code may wait for the next try
 	unfired bool // the code has not seen one fire, so a next try may be missing
 }
 
@@ -16,7 +16,7 @@ func (w *Plan) findBackOffs() {
 	timers := make(map[int64]backOff)
 	for _, d := range w.Past.Decisions {
 		if d.Body.Kind() == history.KindTimerCreated {
-			timers[d.Row] = backOff{atCut: w.waits[d.Row], unfired: timers[d.Row].unfired || d.Outcome == nil}
+			timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(w.Cut), unfired: timers[d.Row].unfired || d.Outcome == nil}
 		}
 	}
 	for _, d := range w.Past.Decisions {
@@ -31,8 +31,5 @@ func (w *Plan) findBackOffs() {
 	}
 }
 
-// backsOffAtCut reports whether the code may wait there for the next try.
-func (d *Decision) backsOffAtCut() bool { return d.backOff.atCut }
-
 // MayBeRetried reports whether a decision before the cut needs its mark kept, for a retry of its overtaken step.
-func (w *Plan) MayBeRetried(d *Decision) bool { return d.backsOffAtCut() && w.MarkOf(d).dormant }
+func (w *Plan) MayBeRetried(d *Decision) bool { return d.backOff.atCut && w.MarkOf(d).dormant }

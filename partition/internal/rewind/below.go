@@ -12,9 +12,8 @@ import (
 // Children returns the starts of the children in which a point may lie, in their order. Of several tries, or several
 // children with one ID, only the last one counts.
 func (p *Past) Children() (starts []*Decision) {
-	all, gone := p.InDecidedOrder(), make(map[*Decision]bool)
-	earlier, seen := p.earlierTries(all), make(map[history.InstanceID]bool)
-	for _, d := range slices.Backward(all) {
+	earlier, gone, seen := p.earlierTries(), make(map[*Decision]bool), make(map[history.InstanceID]bool)
+	for _, d := range slices.Backward(p.InDecidedOrder()) {
 		b, ok := d.Body.(*history.SubOrchestrationInstanceCreated)
 		if !ok || b.Detached || seen[b.Instance] || d.failure().NotBegun() || d.EndedIn() < p.forkedIn {
 			continue
@@ -37,7 +36,7 @@ func (w *Way) reopen(p *Past, o Options) error {
 		wanted[c.Instance] = true
 	}
 	var first *Decision
-	earlier := p.earlierTries(p.InDecidedOrder())
+	earlier := p.earlierTries()
 	for _, d := range p.Children() {
 		if d.Reopened = wanted[childOf(d)]; !d.Reopened {
 			continue

@@ -1,6 +1,7 @@
 package rewind
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
@@ -46,40 +47,29 @@ func (p *Past) KeptChildren(cut int64) (lost []history.KeptChild) {
 	return lost
 }
 
-// ChildrenThatRan returns the IDs of the children, except those that never began. The type of a failure does not tell
-// that: a child may pass on the refused start of its own child.
-func (p *Past) ChildrenThatRan() map[history.InstanceID]bool {
-	ran := make(map[history.InstanceID]bool)
-	for _, d := range p.Decisions {
-		b, ok := d.Body.(*history.SubOrchestrationInstanceCreated)
-		if f := d.failure(); ok && (d.IsUnclear() || f != nil && !f.NotBegun()) {
-			ran[b.Instance] = true
-		}
-	}
-	return ran
-}
-
-// CanceledChildren returns the IDs of the children that the code has asked to end.
-func (p *Past) CanceledChildren() map[history.InstanceID]bool {
-	canceled := make(map[history.InstanceID]bool)
-	for _, d := range p.Decisions {
-		if b, ok := d.Body.(*history.SubOrchestrationInstanceCreated); ok && max(d.askedRow, d.CanceledRow) >= 0 {
-			canceled[b.Instance] = true
-		}
-	}
-	return canceled
-}
-
-// TakenIDs returns the IDs of the children whose last start has failed because an ID was taken, and runs again. That
-// may also be the ID of a child's own child.
-func (w *Plan) TakenIDs() map[history.InstanceID]*Decision {
-	taken := make(map[history.InstanceID]*Decision)
+// WantedChildren returns the children that the code wants again. Several tries may share an ID. isRefused says that a
+// start fails without running.
+func (w *Plan) WantedChildren(of history.InstanceID, isRefused func(history.Event) bool) (wanted []*history.WantedChild) {
+	all := make(map[history.InstanceID]*history.WantedChild)
 	for _, d := range w.Past.InDecidedOrder() {
-		if b, ok := d.Body.(*history.SubOrchestrationInstanceCreated); ok && w.RunsAgain(d) {
-			if delete(taken, b.Instance); d.failure() != nil && d.failure().Type == history.FailureExists {
-				taken[b.Instance] = d
-			}
+		id, f := childOf(d), d.failure()
+		if id == "" {
+			continue
+		}
+		c := cmp.Or(all[id], &history.WantedChild{ID: id})
+		all[id] = c
+		// The type of a failure does not tell whether it has begun: it may pass on the refused start of its own child.
+		c.MustExist = c.MustExist || d.IsUnclear() || f != nil && !f.NotBegun()
+		if c.Canceled = c.Canceled || max(d.askedRow, d.CanceledRow) >= 0; !w.RunsAgain(d) {
+			continue
+		}
+		if c.TakenIn, c.TakenTask = "", 0; f != nil && f.Type == history.FailureExists {
+			c.TakenIn, c.TakenTask = d.EndedUnder, d.ID
+		}
+		if c.Parent == "" && !d.Void && !isRefused(d.Event) {
+			c.Parent, c.Name, c.Conditional = of, d.Name(), d.Row >= w.Cut
+			wanted = append(wanted, c)
 		}
 	}
-	return taken
+	return wanted
 }

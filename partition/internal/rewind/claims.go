@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/klauspost/compress/s2"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -26,10 +27,7 @@ type Claims struct {
 	unclaimed []byte
 	base      int32
 	earlier   int
-	// replies is like unclaimed. leading are the names of the steps before the last reply. A new step with such a name
-	// may be an undo, or an old step with another input, and the reply may need it.
-	replies []byte
-	leading []string
+	replies   []byte // like unclaimed
 	// compresses is set if long sets may be stored in compressed form, which needs [history.RerunLevel].
 	compresses bool
 
@@ -45,7 +43,7 @@ type Claims struct {
 
 // ClaimsField stores claims that may be nil.
 func ClaimsField(c *pack.Codec, v **Claims) {
-	rows.NestedField(c, *v != nil, pack.Count(13, false, *v != nil && len((*v).replies)+len((*v).leading) > 0), func() {
+	rows.NestedField(c, *v != nil, pack.Count(13, false, *v != nil && len((*v).replies) > 0), func() {
 		cl := rows.OrNew(v)
 		pack.Number(c, &cl.rewind)
 		cl.setField(c, &cl.unclaimed)
@@ -64,23 +62,29 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 		pack.Number(c, &cl.wokenAt)
 		pack.Number(c, &number)
 		cl.setField(c, &cl.replies)
-		pack.Texts(c, &cl.leading)
+		pack.Texts(c, new([]string)) // of release 0.6
 	}, 15)
 }
 
-// setField stores a set. Each turn writes it, so a long one is compressed. A zero, with which no set begins, says so.
+// setField stores a set. Each turn writes it, so a long one is compressed: many steps come from a loop, and the bits of
+// their numbers repeat. A zero, with which no set begins, says so.
 func (c *Claims) setField(codec *pack.Codec, set *[]byte) {
 	stored := *set
 	if codec.R == nil && c.compresses && len(stored) > 256 {
-		stored = compress(stored)
+		stored = append([]byte{0}, s2.Encode(nil, stored)...)
 	}
 	if pack.Binary(codec, &stored); codec.R == nil {
 		return
 	}
-	if *set = stored; len(stored) > 0 && stored[0] == 0 {
-		if *set, c.compresses = expand(stored), true; *set == nil {
-			codec.R.Fail("invalid set of unclaimed steps")
-		}
+	if *set = stored; len(stored) == 0 || stored[0] != 0 {
+		return
+	}
+	size, err := s2.DecodedLen(stored[1:])
+	if c.compresses = true; err == nil && size <= rows.MaxBytes {
+		*set, err = s2.Decode(nil, stored[1:])
+	}
+	if err != nil || size > rows.MaxBytes {
+		codec.R.Fail("invalid set of unclaimed steps")
 	}
 }
 
@@ -109,7 +113,6 @@ func (w *Plan) Claims(always bool) *Claims {
 	for _, r := range w.Replies {
 		marks = append(marks, r.Mark)
 	}
-	c.leading = w.leadingNames()
 	if c.Recount(marks, w.Guard); !needed && c.AllClaimed() {
 		return nil
 	}

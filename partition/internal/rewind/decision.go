@@ -26,7 +26,6 @@ type Decision struct {
 	InputSum    uint64 // xxhash of its payload, if that is large
 	Tries       *Tries // of an activity; see joinTries
 	notedKey    string // see [history.Note].Key
-	Skipped     bool   // it does not run again, because another try has the result; see skipRetried
 	BeginsAgain bool   // it is a timer that has fired, and starts from zero; see markWaits
 
 	DecidedBy history.ExecutionID // unlike execution, a fork does not change it
@@ -39,6 +38,10 @@ type Decision struct {
 	timerName string              // see [history.Note]
 	refuses   bool                // likewise
 	items     []history.Item
+
+	forgotten bool               // the code forgets its undo
+	keyUnread bool               // it is a first try whose redo needs a decision; see unreadkeys.go
+	repeats   history.StepReason // why a first try needs the permission to repeat steps; empty: it does not
 
 	// retries is the first try of a further one. retriedBy is the newest further try of a first one.
 	retries, retriedBy *Decision

@@ -68,16 +68,9 @@ func (p *Past) stepsAt(g *history.Guard) []step {
 			return all[i : i+1]
 		}
 	}
-	all = slices.DeleteFunc(all, func(s step) bool { return s.name() != g.From })
-	earlier, retried := p.earlierTries(p.InDecidedOrder()), make(map[*Decision]bool)
-	for _, s := range all { // the failed tries of a child or a call would only get the result of the last one
-		for try := earlier[s[0]]; try != nil && s[0].HasResult() && s.kind() != history.StepActivity; try = earlier[try] {
-			retried[try] = true
-		}
-	}
 	failures, _ := p.failures()
-	wrapped := p.wrapped(failures)
-	all = slices.DeleteFunc(all, func(s step) bool { return retried[s[0]] && !wrapped[s[0]] })
+	overcome := p.overcomeTries(p.wrapped(failures)) // these stay failed
+	all = slices.DeleteFunc(all, func(s step) bool { return s.name() != g.From || overcome[s[0]] })
 	failed := slices.DeleteFunc(slices.Clone(all), func(s step) bool {
 		w, ok := p.wayTo(s)
 		return !ok || w.anew

@@ -19,7 +19,7 @@ func (w *Plan) laterChildren() (later []*Mark) {
 	}
 	keepsHistory := func(m *Mark) bool { return m.Step.Kind == history.StepChild && !m.IsRedone() && !m.IsForgottenUndo() }
 	children := slices.DeleteFunc(slices.Clone(w.steps), func(s step) bool {
-		return !keepsHistory(w.MarkOf(s[0])) || s[0].Void || s[0].Skipped || !s.mayHaveActed()
+		return !keepsHistory(w.MarkOf(s[0])) || s[0].Void || !s.mayHaveActed()
 	})
 	until := func(s step) int64 {
 		if s[0].Reopened { // it keeps only its beginning

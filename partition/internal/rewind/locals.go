@@ -3,7 +3,6 @@ package rewind
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -39,12 +38,6 @@ func (p *Past) addLocal(d *Decision, note *history.LocalNote) {
 	}
 }
 
-// isNamed reports whether the final error contains the failure of a call.
-func (p *Past) isNamed(c *LocalCall) bool {
-	f := history.FailureIn(c.Last.Body)
-	return f != nil && f.Message != "" && p.End.Failure != nil && strings.Contains(p.End.Failure.Message, f.Message)
-}
-
 // settleLocals marks the failed calls without which the code went on. Within the episode of the failure, the cut
 // cannot tell them from the others; see [Past.wayToFailure].
 func (w *Plan) settleLocals() {
@@ -62,7 +55,7 @@ func (w *Plan) settleLocals() {
 			if w.point == history.PointChosen {
 				before = d.ID < w.from.ID
 			}
-			d.Settled = !w.followsPoint(d) && !d.backsOffAtCut() || inFailure && before
+			d.Settled = !w.followsPoint(d) && !d.backOff.atCut || inFailure && before
 		}
 		wentOn = wentOn || inFailure && d.Undo == nil && d.HasResult()
 	}

@@ -1,8 +1,6 @@
 package rewind
 
 import (
-	"bytes"
-	"math/rand/v2"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
@@ -40,18 +38,13 @@ func TestLongClaimsAreStoredBriefly(t *testing.T) {
 	}
 }
 
-func TestCompressedSetsAreExpanded(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 2))
-	for range 300 {
-		set, period, noise := make([]byte, 257+rng.IntN(3000)), 1+rng.IntN(80), 1+rng.IntN(500)
-		for i := range set {
-			if set[i] = byte(rng.Uint32()); i >= period && rng.IntN(noise) > 0 {
-				set[i] = set[i-period]
-			}
-		}
-		stored := compress(set)
-		if !bytes.Equal(expand(stored), set) || bytes.Equal(expand(stored[:rng.IntN(len(stored))]), set) {
-			t.Fatalf("%x is stored as %x", set, stored)
+func TestDamagedSetIsAnError(t *testing.T) {
+	for _, stored := range [][]byte{{0}, {0, 200, 1}, {0, 255, 255, 255, 255, 7}} {
+		c, w := &Claims{unclaimed: stored}, pack.NewRecord(64, 1)
+		ClaimsField(w, &c)
+		r := pack.OpenRecord(w.W.Bytes())
+		if ClaimsField(r, &c); r.Close() == nil {
+			t.Errorf("%x was read as %x", stored, c.unclaimed)
 		}
 	}
 }

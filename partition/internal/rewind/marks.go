@@ -1,7 +1,6 @@
 package rewind
 
 import (
-	"maps"
 	"math"
 	"slices"
 
@@ -119,7 +118,7 @@ func (w *Plan) Unsettled(d *Decision) (m *Mark, awaited *Decision) {
 			return w.MarkOf(d), try
 		}
 	}
-	if last := w.steps[i].last(); last.Row < w.Cut || last.Skipped {
+	if last := w.steps[i].last(); last.Row < w.Cut {
 		return nil, nil
 	}
 	return w.MarkOf(d), nil
@@ -144,7 +143,7 @@ func (w *Plan) markSteps() {
 		if last.Reopened && !last.Void {
 			m.Step.Reason = history.ReasonRewound
 		}
-		if last.Skipped || last.Void && u == nil && m.IsForgottenUndo() {
+		if last.Void && u == nil && m.IsForgottenUndo() {
 			continue
 		}
 		if m.Again = last.Void || (!s.completed() || last.Reopened) && last.IsStep() && !last.Settled; m.Again && !last.Void {
@@ -161,8 +160,6 @@ func (w *Plan) markSteps() {
 			m.Step.After = failed
 		}
 	}
-	w.findNews()
-	w.markOvertaken()
 }
 
 // findNews sets [Plan].hasNews and [Plan].wokenIn.
@@ -198,33 +195,53 @@ func (w *Plan) isLost(s step) bool {
 }
 
 // Rerun is a step that runs again if the code asks for it, and of which nothing else is kept: it is redone, is the
-// failed call of an entity, or is a call or a child that [Plan.MayBeRetried].
+// failed call of an entity, or is a call or a child that [Plan.MayBeRetried]. It must not be mixed up with a step of its
+// name that is in force.
 type Rerun struct {
 	*Mark
-	// Input is a hash of it. It is 0 if the name is enough, because no step in force has that name.
-	Input uint64
-	// Activity is the first try of a redone activity whose input matters. Only the code can compare that, so it needs a
-	// row like a kept step.
-	Activity *Decision
+	// Match is 0 if the name is enough to recognize it. Otherwise it is a hash of its input. But the input of one that
+	// [Mark.IsRedone] may differ by then, so that has its [PlaceOfRedo] if a step in force may come first.
+	Match uint64
+	// Decided is set if the code would otherwise get the result of such a step for the old input. Only the code can compare
+	// inputs, so it needs a row like a kept step.
+	Decided *Decision
 }
 
-// Reruns returns those of the rewind, in their order.
+// PlaceOfRedo stands for the input of a redone step that must keep its number.
+func PlaceOfRedo(number int32) uint64 { return ^uint64(number) }
+
+// Reruns returns those of the rewind, in their order. The plan must have been settled.
 func (w *Plan) Reruns() (all []Rerun) {
-	inForce := make(map[string]bool)
-	for _, m := range slices.AppendSeq(slices.Clone(w.earlier), maps.Values(w.marks)) {
+	inForce, first, requests := make(map[string]bool), make(map[string]*Decision), make(map[request]bool)
+	for _, m := range w.earlier {
 		inForce[m.Step.Name] = inForce[m.Step.Name] || m.InForce && !m.isReply()
 	}
-	for _, s := range w.steps {
-		m, d := w.marks[s.first()], s[0]
-		retried := d.Tries == nil && d.IsWork() && w.MayBeRetried(d)
-		if retried || m.Again && d.Row >= w.Cut && (d.Void || m.Step.Kind == history.StepCall) {
-			if all = append(all, Rerun{Mark: m}); retried || inForce[m.Step.Name] {
-				all[len(all)-1].Input = d.request().input
-			}
-			if d.Void && d.Row >= w.Cut && m.Step.Kind == history.StepActivity && inForce[m.Step.Name] {
-				all[len(all)-1].Activity = d
-			}
+	for _, s := range slices.Backward(w.steps) {
+		if w.MarkOf(s[0]).InForce {
+			inForce[s.name()], first[s.name()], requests[s[0].request()] = true, s.first(), true
 		}
+	}
+	for _, s := range w.steps {
+		r, d := Rerun{Mark: w.MarkOf(s[0])}, s[0]
+		switch rival := first[s.name()]; {
+		case r.IsRedone():
+			if rival != nil && (rival.ID < s.number() || rival.Row < s.last().EndedIn()) {
+				r.Match = PlaceOfRedo(s.number())
+			}
+			// A child that is found by its input gets its old ID, and so replaces the old run.
+			if inForce[s.name()] && (s.kind() != history.StepChild || requests[d.request()]) {
+				r.Decided = d
+			}
+		case d.Tries == nil && d.IsWork() && w.MayBeRetried(d):
+			r.Match = d.request().input
+		case !r.Again || d.Row < w.Cut || !d.Void && s.kind() != history.StepCall:
+			continue
+		case inForce[s.name()] && s.kind() == history.StepActivity:
+			r.Decided = d
+		case inForce[s.name()]:
+			r.Match = d.request().input
+		}
+		all = append(all, r)
 	}
 	return all
 }

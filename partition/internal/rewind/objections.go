@@ -1,25 +1,26 @@
 package rewind
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
-// refusal has the codes of objections, and says what they mean here.
+// refusal has the code of an objection, and says what it means here.
 type refusal struct {
-	codes []history.Objection
-	text  string
+	code history.Objection
+	text string
 }
 
 func (r *refusal) Error() string { return r.text }
 
 // Refuse returns an objection. The caller wraps it together with [history.ErrNotRewindable], or with the error of a fork.
 func Refuse(code history.Objection, format string, args ...any) error {
-	return &refusal{[]history.Objection{code}, fmt.Sprintf(format, args...)}
+	return &refusal{code, fmt.Sprintf(format, args...)}
 }
 
 // NotRewindable wraps an objection to a rewind. It returns nil for nil.
@@ -33,7 +34,7 @@ func NotRewindable(objection error) error {
 // ObjectionsOf returns the codes of a refusal. One without a code has met a limit.
 func ObjectionsOf(err error) []history.Objection {
 	if r, ok := errors.AsType[*refusal](err); ok {
-		return r.codes
+		return []history.Objection{r.code}
 	}
 	if err == nil {
 		return nil
@@ -41,17 +42,12 @@ func ObjectionsOf(err error) []history.Objection {
 	return []history.Objection{history.ObjectionImpossible}
 }
 
-// add names a further reason, unless its text is empty. One option overrules them all.
-func (r *refusal) add(code history.Objection, text string) {
-	if text == "" {
-		return
+// refuseRepeats returns one objection for all reasons that are not empty, because one option overrules them all.
+func refuseRepeats(reasons ...string) error {
+	if reasons = slices.DeleteFunc(reasons, func(text string) bool { return text == "" }); len(reasons) == 0 {
+		return nil
 	}
-	if r.text != "" {
-		r.text += "; besides, "
-	}
-	if r.text += text; !slices.Contains(r.codes, code) {
-		r.codes = append(r.codes, code)
-	}
+	return Refuse(history.ObjectionRepeats, "%s", strings.Join(reasons, "; besides, "))
 }
 
 // whyCanceled objects to a rewind after which a canceled run would go on with its work.
@@ -81,48 +77,34 @@ func (w *Plan) whyInterrupted() string {
 }
 
 // whyUnanswered objects to sending a call again whose reply is missing.
-func (w *Plan) whyUnanswered() string {
+func (w *Plan) whyUnanswered() (why string) {
 	const advice = "try again when the entity has answered; if it has, the answer was not kept: take the operation back, and add --allow-repeats"
 	for _, d := range w.Past.InDecidedOrder() {
-		if b, ok := d.Body.(*history.EntityOperationCalled); ok && w.isUnanswered(d) {
-			return fmt.Sprintf("its call %q of %q has no answer, and would be carried out twice; %s", b.Operation, b.Target, advice)
+		if b, ok := d.Body.(*history.EntityOperationCalled); ok && d.Outcome == nil && !d.Void && w.RunsAgain(d) && !w.Held[d.ID] {
+			d.repeats = history.ReasonUnanswered
+			why = cmp.Or(why, fmt.Sprintf("its call %q of %q has no answer, and would be carried out twice; %s", b.Operation, b.Target, advice))
 		}
 	}
-	return ""
+	return why
 }
 
-func (w *Plan) isUnanswered(d *Decision) bool {
-	return d.Body.Kind() == history.KindEntityOperationCalled && d.Outcome == nil && !d.Void && w.RunsAgain(d) && !w.Held[d.ID]
-}
-
-// unrepeatableSteps returns the activities that run again although they are to run at most once, and may have acted.
-// Their services have no idempotency keys, or their keys belong to another input. The tries must have been joined and settled.
-func (w *Plan) unrepeatableSteps() (names stepnames.List) {
-	for _, d := range w.Past.InDecidedOrder() {
-		if w.isUnrepeatable(d) {
-			names = names.With(d.Name())
-		}
-	}
-	return names
-}
-
-func (w *Plan) isUnrepeatable(d *Decision) bool {
-	return (d.isAtMostOnce() && d.Tries.Unclear || d.hasLostKey()) && !d.Void && !d.Skipped && w.RunsAgain(d) &&
-		!w.Held[d.ID] && !w.keepsFailure(d)
-}
-
-// hasLostKey reports whether a step may have acted with another input, and so with another key.
-func (d *Decision) hasLostKey() bool {
-	return history.StandsForUnknown(d.TaskKey()) || d.Local != nil && history.StandsForUnknown(d.Local.Key)
-}
-
+// whyUnrepeatable sets [Plan].Unrepeatable, and objects to these steps. Their services have no idempotency keys, or their
+// keys belong to another input. The tries must have been joined and settled.
 func (w *Plan) whyUnrepeatable() string {
+	risk := "is to run at most once, and may have had its effect"
+	for _, d := range w.Past.InDecidedOrder() {
+		if d.Void || !w.RunsAgain(d) || w.Held[d.ID] || w.keepsFailure(d) {
+			continue
+		}
+		if history.StandsForUnknown(d.TaskKey()) || d.Local != nil && history.StandsForUnknown(d.Local.Key) {
+			risk = "may have had its effect with another input, and would run with a new key"
+		} else if !d.isAtMostOnce() || !d.Tries.Unclear {
+			continue
+		}
+		w.Unrepeatable, d.firstTry().repeats = w.Unrepeatable.With(d.Name()), history.ReasonAtMostOnce
+	}
 	if len(w.Unrepeatable) == 0 {
 		return ""
-	}
-	risk := "is to run at most once, and may have had its effect"
-	if slices.ContainsFunc(w.steps, func(s step) bool { return s[0].hasLostKey() && slices.ContainsFunc(s, w.isUnrepeatable) }) {
-		risk = "may have had its effect with another input, and would run with a new key"
 	}
 	return fmt.Sprintf("%s %s; ask its service: if it has, do the remaining work by hand; otherwise add --allow-repeats", w.Unrepeatable, risk)
 }

@@ -67,7 +67,7 @@ func itemsOf(d *Decision) []history.Item {
 // markOvertaken sets [Mark].overtaken. A later step that has not acted counts if both may now run side by side, and
 // the code has not started them together.
 func (w *Plan) markOvertaken() {
-	earlier, tries := w.Past.earlierTries(w.Past.InDecidedOrder()), make(map[*Decision][]step)
+	earlier, tries := w.Past.earlierTries(), make(map[*Decision][]step)
 	for _, s := range w.steps { // each try of a child or a call is a step of its own
 		if first := earlier[earlier[s[0]]]; first != nil {
 			earlier[s[0]] = first

@@ -23,6 +23,7 @@ type Past struct {
 	gaveUp      int64               // see [history.Note]
 	// LacksRewind is set if the last rewind has no event. Before release 0.5, an end by the server dropped that.
 	LacksRewind bool
+	wasRewound  bool // it has the event of a rewind
 	HasUntaken  bool // events were in the inbox at the end, or came later
 	// awaitsCanceled is set if the code waits for an activity that it cancels. Old rules and plain SDKs do not.
 	awaitsCanceled bool
@@ -51,6 +52,7 @@ func (p *Past) AddEpisode(events []history.Event) error {
 			p.Execution, p.deadline = b.ExecutionID, b.Deadline
 		case *history.ExecutionRewound:
 			p.addPause(row, e.Time)
+			p.wasRewound = p.wasRewound || b.Fork == ""
 			if p.Execution = b.Execution; b.Fork != "" {
 				p.Fork(row, p.Execution)
 			}

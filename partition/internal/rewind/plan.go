@@ -9,13 +9,15 @@ import (
 
 // Options are what a plan needs besides the history.
 type Options struct {
+	// Action is [history.Restart] or [history.Fork]; see anew.go. Empty: it is a rewind.
+	Action history.Action
 	Choice history.Undone
 	Guard  *history.Guard // not nil
 	// Below are the points in its children; see below.go.
 	Below []history.ChildPoint
 	// KeepsCancellation is set if only the permission to repeat steps lets the run forget that it was canceled.
 	KeepsCancellation bool
-	// OnWorker is set if an SDK of the Durable Task protocol has run the code.
+	// OnWorker is set if an SDK of the Durable Task protocol has run the code. It records only the text of an error.
 	OnWorker bool
 	// FailuresOnly is set if the point must be a failure or an expired wait.
 	FailuresOnly bool
@@ -24,9 +26,6 @@ type Options struct {
 	// LostMessages is set if that end has dropped messages which the code was to get again.
 	LostMessages bool
 }
-
-// readsText reports whether the text of the final error selects failures. SDKs record nothing else of them.
-func (o Options) readsText() bool { return o.OnWorker }
 
 // Plan says how far an instance goes back, and what becomes of its decisions.
 type Plan struct {
@@ -42,25 +41,26 @@ type Plan struct {
 	marks   map[*Decision]*Mark // by the first decision of the step
 	earlier []*Mark
 	wrapped map[*Decision]bool // see [Past.wrapped]
-	waits   map[int64]bool     // the episodes that have started a timer that is open at the cut
 	// hasNews is set if the code gets an old outcome, timer or message again. wokenIn is the episode of the last timer or message.
 	hasNews bool
 	wokenIn int64
 }
 
-// NewPlan chooses the way of a rewind, also if that is refused.
+// NewPlan chooses the way of a rewind, a restart or a fork, also if that is refused.
 func NewPlan(p *Past, o Options) (w *Plan, err error) {
 	failures, _ := p.failures()
-	w = &Plan{Past: p, Options: o, steps: p.steps(), wrapped: p.wrapped(failures), waits: make(map[int64]bool)}
-	w.Way, err = p.WayBack(o)
-	w.voidUndone(o.Choice)
-	for _, d := range p.Decisions {
-		if d.Body.Kind() == history.KindTimerCreated && d.IsOpen(w.Cut) {
-			w.waits[d.Row] = true
-		}
+	w = &Plan{Past: p, Options: o, steps: p.steps(), wrapped: p.wrapped(failures)}
+	switch o.Action {
+	case history.Restart:
+		w.point = history.PointBeginning
+	case history.Fork:
+		w.Way, err = p.forkWay(o)
+	default:
+		w.Way, err = p.WayBack(o)
+		w.markReplies()
 	}
+	w.voidUndone()
 	w.findBackOffs()
-	w.markReplies()
 	return w, NotRewindable(err)
 }
 
@@ -74,24 +74,18 @@ type Earlier struct {
 
 // Settle decides on each step. It returns the objections that the permission to repeat steps would overrule.
 func (w *Plan) Settle(e Earlier) error {
-	var r refusal
 	if w.WaitsAgain != nil {
 		w.WaitsAgain.Outcome = nil
 	}
-	r.add(history.ObjectionRepeats, w.whyCanceled())
-	// The first objections need each try with its own outcome.
-	r.add(history.ObjectionRepeats, w.whyInterrupted())
-	r.add(history.ObjectionRepeats, w.whyUnanswered())
+	interrupted, unanswered := w.whyInterrupted(), w.whyUnanswered() // these need each try with its own outcome
+	w.earlier = e.Marks
 	w.joinTries(e.Tries)
-	w.skipRetried()
 	w.keepSettled()
 	w.settleLocals()
-	w.Unrepeatable, w.earlier = w.unrepeatableSteps(), e.Marks
-	r.add(history.ObjectionRepeats, w.whyUnrepeatable())
-	if w.markSteps(); r.codes == nil {
-		return nil
-	}
-	return NotRewindable(&r)
+	w.markSteps()
+	w.findNews()
+	w.markOvertaken()
+	return NotRewindable(refuseRepeats(w.whyCanceled(), interrupted, unanswered, w.whyUnrepeatable()))
 }
 
 // IsReturned reports whether the instance gets the outcome of a decision once more.
@@ -125,12 +119,12 @@ func (w *Plan) reruns(s step) bool { return slices.ContainsFunc(s, w.RunsAgain) 
 // CountSteps sets the numbers of a forecast, and its list of activities. isRefused says that a call fails without running.
 func (w *Plan) CountSteps(of history.InstanceID, f *history.RewindForecast, isRefused func(history.Event) bool) {
 	runs := func(d *Decision) bool {
-		return w.RunsAgain(d) && !d.Skipped && (!d.Void || d.Undo == nil) && !isRefused(d.Event)
+		return w.RunsAgain(d) && (!d.Void || d.Undo == nil) && !isRefused(d.Event)
 	}
 	for _, s := range w.steps {
 		switch i, kind := slices.IndexFunc(s, runs), s.kind(); {
 		case i < 0:
-			if s.completed() && kind != history.StepMessage && !s[0].Void && !s[0].Skipped {
+			if s.completed() && kind != history.StepMessage && !s[0].Void {
 				f.Results++
 			}
 		case kind == history.StepCall:

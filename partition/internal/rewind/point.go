@@ -30,8 +30,6 @@ type Way struct {
 	// Messages are those that came after the first of them; see messages.go.
 	Messages []Message
 	dropped  map[history.Body]bool
-	// unconfirmed are the undone steps whose redo needs a decision; see unreadkeys.go.
-	unconfirmed []*Decision
 }
 
 // WayBack returns the way of a rewind, also if it is refused.
@@ -72,8 +70,7 @@ func (p *Past) WayBack(o Options) (Way, error) {
 		err = Refuse(history.ObjectionUndone, "a saga has undone a step from before the fork, which cannot run again; %s", keepOrRestart)
 	}
 	if err == nil {
-		w.unconfirmed = p.unconfirmedRedos(w.Undone, o)
-		err = refuseUnconfirmed(w.unconfirmed)
+		err = p.refuseUnreadKeys(w.Undone, o)
 	}
 	return w, cmp.Or(fromErr, err)
 }
@@ -109,7 +106,7 @@ func (p *Past) wayToFailure(o Options) Way {
 	failures, canceled := p.failures()
 	settled := p.settled(w.Cut)
 	named, rest := p.wrapped(failures), ""
-	if o.readsText() {
+	if o.OnWorker {
 		named, rest = p.printed(failures)
 	}
 	if o.KeepsCancellation && p.canceledIn() == canceled {
@@ -137,7 +134,7 @@ func (p *Past) codecFailedIn(from int64, text string, o Options) int64 {
 	first := int64(len(p.Rows))
 	for row := first - 1; row >= from; row-- {
 		for _, e := range p.Rows[row] {
-			if message := codecs.TextOf(e.Body); message != "" && (!o.readsText() || strings.Contains(text, message)) {
+			if message := codecs.TextOf(e.Body); message != "" && (!o.OnWorker || strings.Contains(text, message)) {
 				first, text = row, strings.Replace(text, message, "", 1)
 			}
 		}
@@ -239,31 +236,6 @@ func (p *Past) firstPartOf(row int64) int64 {
 // looksIn reports whether an episode has ended with a look. For the code, the next one is a part of it.
 func (p *Past) looksIn(row int64) bool { return history.Episode{Decided: p.Rows[row]}.Look() != "" }
 
-// failedAtOnce reports whether the instance was rewound before, and failed again before anything ran.
-// Then it did not help to go back so little.
-func (p *Past) failedAtOnce() bool {
-	rewound, first := false, p.windsDownFrom()
-	if row := p.rewoundIn(); row < 0 || row > first { // there was no rewind, or it was for an undo
-		return false
-	}
-	for first > 0 && p.looksIn(first-1) {
-		first--
-	}
-	failures, _ := p.failures()
-	overcome, wrapped := p.overcome(failures), p.wrapped(failures)
-	selected := func(c *LocalCall) bool { return p.isNamed(c) && (!overcome[c.Last] || wrapped[c.Last]) }
-	for _, e := range slices.Concat(p.Rows[first:]...) {
-		if of, ok := history.OutcomeOf(e.Body); ok && p.Decisions[of] != nil && p.Decisions[of].Failed() {
-			return false
-		}
-		if d := p.Decisions[e.ID]; d != nil && d.Local != nil && (d.Undo != nil || selected(d.Local)) {
-			return false
-		}
-		rewound = rewound || e.Body.Kind() == history.KindExecutionRewound
-	}
-	return rewound && !p.WasInterrupted()
-}
-
 // WasInterrupted reports whether the server has ended the instance after a rewind, before the code had a turn.
 func (p *Past) WasInterrupted() bool {
 	rewound, byServer := p.LacksRewind, false
@@ -292,16 +264,6 @@ func (p *Past) failedIn(d *Decision) int64 {
 		return d.Row
 	}
 	return d.OutcomeRow
-}
-
-// rewoundIn returns the episode to which the last rewind has gone back, or -1.
-func (p *Past) rewoundIn() int64 {
-	for row, events := range slices.Backward(p.Rows) {
-		if slices.ContainsFunc(events, isRewind) {
-			return int64(row)
-		}
-	}
-	return -1
 }
 
 func isRewind(e history.Event) bool { return e.Body.Kind() == history.KindExecutionRewound }

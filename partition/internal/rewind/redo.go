@@ -72,43 +72,6 @@ func (m *Mark) IsRedone() bool {
 	return m != nil && m.Again && m.Step.Before == history.WasCompleted && m.Step.Reason != history.ReasonRewound
 }
 
-// Redo says how to recognize a redone step when the code asks for it. Its input may differ by then, and it must not be
-// mixed up with a step of its name that keeps its result.
-type Redo struct {
-	*Mark
-	// Decided is set if the code would otherwise get the result of such a step for the old input.
-	Decided *Decision
-	// InPlace is set if such a step may come first. With another input, the redone one then needs its old number.
-	InPlace bool
-}
-
-// Redos returns those of the rewind, in their order. The plan must have been settled.
-func (w *Plan) Redos() (all []Redo) {
-	first, requests := make(map[string]*Decision), make(map[request]bool) // of the steps in force
-	for _, s := range slices.Backward(w.steps) {
-		if w.MarkOf(s[0]).InForce {
-			first[s.name()], requests[s[0].request()] = s.first(), true
-		}
-	}
-	earlier := make(map[string]bool)
-	for _, m := range w.earlier {
-		earlier[m.Step.Name] = earlier[m.Step.Name] || m.InForce
-	}
-	for _, s := range w.redone {
-		r, rival := Redo{Mark: w.MarkOf(s[0])}, first[s.name()]
-		if !r.IsRedone() {
-			continue
-		}
-		r.InPlace = rival != nil && (rival.ID < s.number() || rival.Row < s.last().EndedIn())
-		// A child that is found by its input gets its old ID, and so replaces the old run.
-		if (rival != nil || earlier[s.name()]) && (s.kind() != history.StepChild || requests[s[0].request()]) {
-			r.Decided = s[0]
-		}
-		all = append(all, r)
-	}
-	return all
-}
-
 // requestKeyOf returns the key that a step has in its input, and the decision that has recorded it; or nil.
 func (p *Past) requestKeyOf(s step) (history.StepKey, *Decision) {
 	for id := s.first().ID - 1; p.Decisions[id] != nil; id-- {

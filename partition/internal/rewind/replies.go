@@ -46,33 +46,10 @@ func IsUnanswered(u *history.UpdateCompleted) bool {
 
 func (m *Mark) isReply() bool { return m.Step.Kind == history.StepReply }
 
-// maxLeading bounds [Claims].leading. A new step with a further name waits, so the run parks if a reply needs it.
-const maxLeading = 64
-
-// leadingNames returns [Claims].leading.
-func (w *Plan) leadingNames() (names []string) {
-	if len(w.Replies) == 0 {
-		return nil
-	}
-	last := w.Replies[len(w.Replies)-1].Step.Number
-	for _, s := range w.steps {
-		if s.number() < last && s.last().Row >= w.Cut && len(names) < maxLeading && !slices.Contains(names, s.name()) {
-			names = append(names, s.name())
-		}
-	}
-	return names
-}
-
 // OwesReplies reports whether any of this rewind are unclaimed.
 func (c *Claims) OwesReplies() bool { return len(c.replies) > 0 }
 
 // awaitsReply reports whether a step must wait for an unclaimed reply.
 func (c *Claims) awaitsReply(m *Mark) bool {
-	switch {
-	case !c.OwesReplies():
-		return false
-	case m.Again && c.Knows(m):
-		return c.base+int32(new(big.Int).SetBytes(c.replies).TrailingZeroBits()) < m.Step.Number
-	}
-	return !slices.Contains(c.leading, m.Step.Name)
+	return c.OwesReplies() && (!m.Again || !c.Knows(m) || c.base+int32(new(big.Int).SetBytes(c.replies).TrailingZeroBits()) < m.Step.Number)
 }

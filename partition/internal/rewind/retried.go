@@ -7,46 +7,30 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// The code also retries children and calls of entities. If a later try has succeeded, the failed ones must not run
-// again. The history does not name their first try, so a rewind knows a retry by its shape: a failure starts a
+// The code also retries children and calls of entities. If a later try has succeeded, the failed ones stay
+// failed. The history does not name their first try, so a rewind knows a retry by its shape: a failure starts a
 // timer, and when that fires, the code decides the same again. All tries share one encoding of the input.
 
-// skipRetried makes one step of the tries of each child or call that has succeeded in the end. The code gets the
-// result from the first try that it waits for again.
-func (w *Plan) skipRetried() {
-	all := w.Past.InDecidedOrder()
-	earlier := w.Past.earlierTries(all)
-	var chains [][]*Decision // each from the success back to the first try
-	for _, d := range all {
-		if earlier[d] == nil || !d.HasResult() || d.Void {
-			continue
+// overcomeTries returns the failed tries of each child or call that has succeeded in the end. If the final error wraps one
+// of them, it was a loop, and the failures still matter.
+func (p *Past) overcomeTries(wrapped map[*Decision]bool) map[*Decision]bool {
+	earlier, found := p.earlierTries(), make(map[*Decision]bool)
+	for last := range earlier {
+		var failed []*Decision
+		for try := earlier[last]; try != nil && last.HasResult() && !last.Void; try = earlier[try] {
+			failed = append(failed, try)
 		}
-		chain := []*Decision{d}
-		for try := earlier[d]; try != nil; try = earlier[try] {
-			chain = append(chain, try)
-		}
-		chains = append(chains, chain)
-	}
-	for _, chain := range chains {
-		if !slices.ContainsFunc(chain[1:], func(d *Decision) bool { return w.wrapped[d] }) { // otherwise it was a loop, and the failure still matters
-			w.moveResult(chain[0], chain[1:])
+		if !slices.ContainsFunc(failed, func(d *Decision) bool { return wrapped[d] }) {
+			for _, d := range failed {
+				found[d] = true
+			}
 		}
 	}
-}
-
-// moveResult skips the failed tries that the history loses. If one is open at the cut, it takes the place of the success.
-func (w *Plan) moveResult(success *Decision, failed []*Decision) {
-	for _, d := range failed {
-		if d.Skipped = d.Row >= w.Cut; d.IsOpen(w.Cut) {
-			result := *success.Outcome
-			result.Body = OutcomeFor(result.Body, d.ID)
-			d.Outcome, success.Skipped = &result, true
-		}
-	}
+	return found
 }
 
 // earlierTries returns the failed try that each child or call repeats.
-func (p *Past) earlierTries(all []*Decision) map[*Decision]*Decision {
+func (p *Past) earlierTries() map[*Decision]*Decision {
 	type failure struct {
 		intent history.Intent
 		input  uint64 // a hash
@@ -56,7 +40,7 @@ func (p *Past) earlierTries(all []*Decision) map[*Decision]*Decision {
 	waits := make(map[int64]map[int64]bool) // by the episode in which timers fired: those that started them
 	executions := make(map[history.ExecutionID]bool)
 	earlier := make(map[*Decision]*Decision)
-	for _, d := range all {
+	for _, d := range p.InDecidedOrder() {
 		executions[d.execution] = true
 		if d.Body.Kind() == history.KindTimerCreated && d.OutcomeRow > d.Row { // it has fired, even if the rewind repeats it
 			if waits[d.OutcomeRow] == nil {
@@ -64,7 +48,7 @@ func (p *Past) earlierTries(all []*Decision) map[*Decision]*Decision {
 			}
 			waits[d.OutcomeRow][d.Row] = true
 		}
-		if !d.IsWork() || d.Tries != nil || !d.Failed() && len(failures) == 0 {
+		if !d.IsWork() || d.Body.Kind() == history.KindTaskScheduled || !d.Failed() && len(failures) == 0 {
 			continue
 		}
 		f := failure{input: d.request().input}

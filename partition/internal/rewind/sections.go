@@ -22,10 +22,10 @@ func (w *Plan) CheckSections() error {
 			stale, fresh = nil, false
 		case w.RunsAgain(d):
 			// A step that outlasts the section belongs to another coroutine.
-			if stale != nil && !d.Skipped && (locked || d.EndedIn() <= stale.CanceledRow) {
+			if stale != nil && (locked || d.EndedIn() <= stale.CanceledRow) {
 				return w.RefuseSection()
 			}
-			fresh = fresh || locked && !d.Skipped
+			fresh = fresh || locked
 		case locked:
 			if stale = w.Past.Decisions[call.Section]; fresh || stale != nil && stale.IsOpen(w.failedIn) {
 				return w.RefuseSection()

@@ -9,20 +9,11 @@ import (
 
 // Table returns the plan for people and tools. refusal may be nil. The plan must have been settled.
 func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
-	t := &history.Plan{Guarded: true, Stage: history.PlanProposed, Point: w.point, Objections: ObjectionsOf(refusal)}
-	t.Stops = !w.Past.End.Status.Ended()
+	t := &history.Plan{Guarded: w.Action == "", Stage: history.PlanProposed, Point: w.point, Objections: ObjectionsOf(refusal)}
+	t.Stops = t.Guarded && !w.Past.End.Status.Ended()
 	_, askedToEnd := w.Past.failures() // a fork goes back no further than to where it began
 	t.Uncancels = w.Uncancels || w.point == history.PointEnded && askedToEnd >= w.Cut
-	forgotten, backOffs := make(map[int32]bool), make(map[int64]bool)
-	for _, u := range w.Undone {
-		for _, id := range u.Tries {
-			forgotten[id] = true
-		}
-	}
-	unconfirmed := make(map[*Decision]bool)
-	for _, d := range w.unconfirmed {
-		unconfirmed[d] = true
-	}
+	backOffs := make(map[int64]bool)
 	marks := make([]*Mark, 0, len(w.steps)+len(w.earlier))
 	for _, s := range w.steps {
 		if marks = append(marks, w.marks[s.first()]); slices.Contains(s, w.from) {
@@ -38,25 +29,30 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	waits, undos := NewLines(append(marks, w.earlier...), w.Guard), w.Past.undosByStep()
 	for i, s := range w.steps {
 		m, d := marks[i], s.last()
-		if d.Skipped || m.Step.Kind == history.StepWait && backOffs[d.Row] && d != w.from {
+		if m.Step.Kind == history.StepWait && backOffs[d.Row] && d != w.from {
 			continue
 		}
 		line := *m.Step
-		switch reason := w.objectionTo(s, forgotten[d.ID], t.Objections); {
-		case unconfirmed[s[0]]:
+		switch {
+		case s.first().keyUnread:
 			line.Fate, line.Reason, line.Choices = history.FateDecide, history.ReasonKeyUnread, []history.Choice{history.Redo}
-		case reason != "":
-			line.Fate, line.Reason = history.FateDecide, reason
+		case d.forgotten && t.Has(history.ObjectionUndone):
+			line.Fate, line.Reason = history.FateDecide, history.ReasonUndone
+		case s.first().repeats != "" && !w.Choice.AllowsRepeats():
+			line.Fate, line.Reason = history.FateDecide, s.first().repeats
 		case m.Again && w.reruns(s) && !m.KeepsFailure(w.Guard) && !m.IsForgottenUndo():
-			line = waits.Held(m, m.NeedsDecision(w.Guard))
+			if line = waits.Held(m, m.NeedsDecision(w.Guard)); !t.Guarded && line.Reason != history.ReasonSentAgain {
+				line.Reason = history.ReasonNewKey
+			}
 		case d == w.WaitsAgain, d.BeginsAgain:
 			line.Fate, line.Reason = history.FateRun, history.ReasonWaitsAgain
-		case m.MustBeClaimed(w.Guard) && s.mayHaveActed() && !forgotten[d.ID]:
+		case m.MustBeClaimed(w.Guard) && s.mayHaveActed() && !d.forgotten:
 			line = m.Unclaimed()
 		default:
-			line.Fate, line.Reason = history.FateKeep, w.whyKept(s, m, forgotten[d.ID])
+			line.Fate, line.Reason = history.FateKeep, w.whyKept(s, m)
 		}
-		_, line.MayBeFrom = w.Past.wayTo(s)
+		_, ok := w.Past.wayTo(s)
+		line.MayBeFrom = ok && t.Guarded || w.Action == history.Fork
 		t.Steps = append(t.Steps, s.withUndo(line, undos[d.ID]))
 	}
 	for _, r := range w.Replies {
@@ -81,25 +77,11 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	return t
 }
 
-// objectionTo says why the rewind is refused because of a step, or returns "". undone is set if the code forgets its undo.
-func (w *Plan) objectionTo(s step, undone bool, all []history.Objection) history.StepReason {
-	switch {
-	case undone && slices.Contains(all, history.ObjectionUndone):
-		return history.ReasonUndone
-	case w.Choice.AllowsRepeats():
-	case slices.ContainsFunc(s, w.isUnrepeatable):
-		return history.ReasonAtMostOnce
-	case w.isUnanswered(s[0]):
-		return history.ReasonUnanswered
-	}
-	return ""
-}
-
-func (w *Plan) whyKept(s step, m *Mark, undone bool) history.StepReason {
+func (w *Plan) whyKept(s step, m *Mark) history.StepReason {
 	switch {
 	case s[0].Void, m.IsForgottenUndo() && m.Again && !m.KeepsFailure(w.Guard):
 		return history.ReasonUndoForgotten
-	case undone && s.completed():
+	case s.last().forgotten && s.completed():
 		return history.ReasonRestored
 	case m.InForce && s.completed():
 		return history.ReasonSameInput

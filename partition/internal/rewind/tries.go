@@ -135,6 +135,6 @@ func (w *Plan) SharesTries(d *Decision) bool {
 	if t == nil || t.Last != d || d.HasResult() {
 		return false
 	}
-	mayRetry := d.Body.(*history.TaskScheduled).Retry == nil && (w.IsResumed(d) || d.Settled || d.Failed() && w.waits[d.OutcomeRow])
+	mayRetry := d.Body.(*history.TaskScheduled).Retry == nil && (w.IsResumed(d) || d.Settled || d.Failed() && d.backOff.atCut)
 	return mayRetry || t.Inherited
 }

@@ -43,16 +43,12 @@ func (p *Past) gaveUpIn() int64 { return min(p.windsDownFrom(), p.undoesFrom()) 
 
 // undoesFrom returns the episode since which the code has only undone steps, or else the last one.
 func (p *Past) undoesFrom() int64 {
-	last, atOnce := int64(len(p.Rows)-1), p.failedAtOnce()
-	if len(p.Undos) == 0 {
-		return last
-	}
+	last := int64(len(p.Rows) - 1)
 	for _, d := range slices.Backward(p.InDecidedOrder()) {
-		switch {
-		case d.Undo != nil && (atOnce || d.Undo.isDone() && d.EndedIn() >= last):
+		if d.Undo != nil && d.Undo.isDone() && d.EndedIn() >= last {
 			last = min(last, p.RowOf(d.Undo.Since))
-		case d.IsStep() && !atOnce:
-			return last
+		} else if d.IsStep() {
+			break
 		}
 	}
 	return last
@@ -92,14 +88,14 @@ func UndoneSteps(of history.InstanceID, all []*Undo) (steps []history.UndoneStep
 }
 
 // voidUndone marks the decisions of which nothing is kept.
-func (w *Plan) voidUndone(choice history.Undone) {
+func (w *Plan) voidUndone() {
 	for _, u := range w.Undone {
 		for _, d := range u.By {
 			d.Void = true
 		}
 		for _, id := range u.Tries {
-			if d := w.Past.Decisions[id]; d != nil && choice.Choice() == history.RedoUndone {
-				d.Void = true
+			if d := w.Past.Decisions[id]; d != nil {
+				d.forgotten, d.Void = true, d.Void || w.Choice.Choice() == history.RedoUndone
 			}
 		}
 	}
@@ -107,18 +103,18 @@ func (w *Plan) voidUndone(choice history.Undone) {
 
 // keepSettled marks the failures that the history loses only because earlier steps are redone. The code went on
 // without these steps, for example with a second card, so it must get the same failures again. So it does
-// where the operator has said so.
+// where a later try has succeeded, and where the operator has said so.
 func (w *Plan) keepSettled() {
-	later := make(map[*Tries]bool)
+	later, overcome := make(map[*Tries]bool), w.Past.overcomeTries(w.wrapped)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
-		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn || !d.Void && w.keepsFailure(d))
+		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn || !d.Void && (overcome[d] || w.keepsFailure(d)))
 		if t := d.Tries; t != nil { // its last try decides
 			if !later[t] && d.Settled {
 				t.Failure = new(*d.Outcome)
 				t.Failure.Body = &history.TaskFailed{TaskID: d.ID, Failure: d.keptFailure()}
 			}
 			later[t], d.Settled = true, t.Failure != nil
-		} else if d.Settled && d.backOff.unfired {
+		} else if d.Settled && d.backOff.unfired && !overcome[d] {
 			d.Outcome = new(*d.Outcome)
 			d.Outcome.Body = FailureOf(KindOf(d.Body), d.ID, d.keptFailure())
 		}

@@ -1,6 +1,7 @@
 package rewind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -24,37 +25,26 @@ func (d *Decision) mayIgnoreRedo() bool {
 	return false
 }
 
-// unconfirmedRedos returns the undone steps that need [history.Redo], and lack it. Each is the try that has the step's number.
-func (p *Past) unconfirmedRedos(undone []*Undo, o Options) (steps []*Decision) {
+// refuseUnreadKeys objects to the redo of undone steps that need [history.Redo], and lack it. It sets [Decision].keyUnread.
+func (p *Past) refuseUnreadKeys(undone []*Undo, o Options) (err error) {
 	if o.Choice.Choice() != history.RedoUndone || o.FailuresOnly { // below that level, no history tells, and no node knows the choice
 		return nil
 	}
-	for _, u := range undone {
-		if len(u.Tries) == 0 {
-			continue
-		}
+	for _, u := range undone { // none is without tries; see [RefuseUndone]
 		last := p.Decisions[u.Tries[len(u.Tries)-1]]
 		if last == nil || !last.mayIgnoreRedo() {
 			continue
 		}
 		isTry := func(id int32) bool { return p.Decisions[id] != nil && p.Decisions[id].firstTry() == last.firstTry() }
-		if d := p.Decisions[u.Tries[slices.IndexFunc(u.Tries, isTry)]]; !o.Guard.Chooses(history.Redo, d.ID, d.Name()) {
-			steps = append(steps, d)
+		if number := u.Tries[slices.IndexFunc(u.Tries, isTry)]; o.Guard.Chooses(history.Redo, number, last.Name()) {
+			continue
 		}
+		why := "its function has not read its idempotency key, as far as the history tells"
+		if last.firstTry().keyUnread = true; childOf(last) != "" {
+			why = "its steps may not use their idempotency keys"
+		}
+		err = cmp.Or(err, Refuse(history.ObjectionDecision, "a saga has undone %q, and %s; a service that goes by the order number would take the redo for a duplicate, and do nothing; "+
+			"check that it acts again, and add --redo %s; otherwise restore the effect by hand and use --undone keep", last.Name(), why, shell.Join([]string{last.Name()})))
 	}
-	return steps
-}
-
-// refuseUnconfirmed objects to the redo of the result of [Past.unconfirmedRedos].
-func refuseUnconfirmed(steps []*Decision) error {
-	if len(steps) == 0 {
-		return nil
-	}
-	d := steps[0]
-	why := "its function has not read its idempotency key, as far as the history tells"
-	if KindOf(d.Body) == history.StepChild {
-		why = "its steps may not use their idempotency keys"
-	}
-	return Refuse(history.ObjectionDecision, "a saga has undone %q, and %s; a service that goes by the order number would take the redo for a duplicate, and do nothing; "+
-		"check that it acts again, and add --redo %s; otherwise restore the effect by hand and use --undone keep", d.Name(), why, shell.Join([]string{d.Name()}))
+	return err
 }
