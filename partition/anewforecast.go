@@ -27,11 +27,10 @@ func ForecastAnew(s Reader, a Address, r *Record, action history.Action, o Rewin
 	}
 	f.Undone, f.Shared, f.InSaga = rewind.UndoneSteps(a.ID, plan.Undone), anew.Shared, r.hasSaga || r.BelowSaga || len(p.Undos) > 0
 	f.NeedsNotes = (r.Status == history.Failed || r.Status == history.Canceled) && p.MayLackNotes() && p.ActedSince(plan.Cut)
-	hasPlace := true
 	for _, events := range p.Rows[:plan.Cut] {
-		f.Events, hasPlace = f.Events+int64(len(events)), HoldsPlaceAfter(events, hasPlace)
+		f.Events += int64(len(events))
 	}
-	if r.Place != nil && hasPlace {
+	if state, _ := placeAtCut(plan); r.Place != nil && state == PlaceHeld {
 		f.QueueAge = r.QueueAge()
 	}
 	return f, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -292,7 +293,7 @@ func (w *rewinding) askAgain(fx *Effects) {
 	if !w.forked {
 		w.r.Place.Age = w.r.QueueAge()
 	}
-	switch state, decision := w.placeAtCut(); state {
+	switch state, decision := placeAtCut(w.Plan); state {
 	case PlaceReturning:
 		requestPlace(w.a, w.r, decision, fx)
 	case PlaceHeld:
@@ -309,7 +310,7 @@ func (w *rewinding) askAgain(fx *Effects) {
 }
 
 // placeAtCut returns what the code has of its queue where it runs on, and the event since which it has that.
-func (w *rewinding) placeAtCut() (state PlaceState, decision int32) {
+func placeAtCut(w *rewind.Plan) (state PlaceState, decision int32) {
 	state = PlaceHeld
 	for _, events := range w.Past.Rows[:w.Cut] {
 		for _, e := range events {
@@ -319,16 +320,6 @@ func (w *rewinding) placeAtCut() (state PlaceState, decision int32) {
 		}
 	}
 	return state, decision
-}
-
-// HoldsPlaceAfter reports whether the code has its place after an episode. held says whether it had before.
-func HoldsPlaceAfter(episode []history.Event, held bool) bool {
-	for _, e := range episode {
-		if next, ok := placeAfter(e.Body); ok {
-			held = next == PlaceHeld
-		}
-	}
-	return held
 }
 
 // placeAfter returns what the code has of its queue after an event, or false if the event is about something else.

@@ -30,7 +30,7 @@ func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f history.
 	}
 	f.Plan, f.Undone, f.Unrepeatable, f.Uncancels = w.Table(a.ID, err), rewind.UndoneSteps(a.ID, w.Undone), w.Unrepeatable, w.Uncancels
 	f.NeedsNotes = r.Worker == nil && w.Past.MayLackNotes() && w.MayForgetUndo()
-	if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld && (!r.HasPlace() || r.Place.Displaced) {
+	if state, _ := placeAtCut(w.Plan); r.Place != nil && state == PlaceHeld && (!r.HasPlace() || r.Place.Displaced) {
 		f.QueueAge = r.QueueAge()
 	}
 	isRefused := func(e history.Event) bool { return refusedCall(r, e) != nil }

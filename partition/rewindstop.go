@@ -52,7 +52,7 @@ func (w *rewinding) stopTime() {
 // stop deletes all that the run has pending, like [endExecution].
 func (w *rewinding) stop(fx *Effects) error {
 	r := w.r
-	if state, _ := w.placeAtCut(); state != PlaceHeld || !r.HasPlace() {
+	if state, _ := placeAtCut(w.Plan); state != PlaceHeld || !r.HasPlace() {
 		if err := releasePlace(w, w.a, r, Turn{Ended: w.now}, &history.ExecutionCompleted{Status: history.Failed}, fx); err != nil {
 			return err
 		}

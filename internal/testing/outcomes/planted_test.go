@@ -102,7 +102,7 @@ var bugs = []plantedBug{
 	{"an overtaken step needs no decision", "partition/internal/rewind/overtaken.go",
 		"m.overtaken = m.Again &&", "m.overtaken = !BUG && m.Again &&", []Rule{fallbackStands}, features{Hedge}},
 	{splitsItem, "partition/internal/rewind/overtaken.go",
-		"|| g.items[items[0].Index].overtake(", "|| !BUG && g.items[items[0].Index].overtake(", []Rule{fallbackStands, refundStands}, features{Guarded, OwnNames}},
+		"beside = f.in[item]", "if beside = f.in[item]; BUG { beside = 0 }", []Rule{fallbackStands, refundStands}, features{Guarded, OwnNames}},
 	{"a local activity passes the gate", "engine/localapproval.go",
 		"localApproval{required: required}", "localApproval{required: required && !BUG}", []Rule{fallbackStands, refundStands, callActsOnce}, features{Guarded, Local}},
 	{"a run ends with unclaimed steps", "partition/guardpark.go",
@@ -129,7 +129,7 @@ var bugs = []plantedBug{
 	{asksForNoMessage, "partition/internal/rewind/messages.go",
 		"if len(w.redone) == 0 {", "if BUG || len(w.redone) == 0 {", []Rule{messageIsCurrent}, features{Reruns}},
 	{rekeysRunning, "partition/internal/rewind/tries.go",
-		"t.Key = w.Past.keyOf(d, t.First)", `if t.Key = w.Past.keyOf(d, t.First); BUG && d.Outcome == nil { t.Key += "x" }`, []Rule{callActsOnce}, features{Reruns}},
+		"t.Key = w.Past.keyOf(s.last(), t.First)", `if t.Key = w.Past.keyOf(s.last(), t.First); BUG && s.last().Outcome == nil { t.Key += "x" }`, []Rule{callActsOnce}, features{Reruns}},
 
 	{"a rewind overlooks the other runs of its schedule", "cluster/internal/manage/rewind.go",
 		"send := func() error {", "if BUG { _, err := route.Rewind.Invoke(ctx, rp.router, req); return err }; send := func() error {", []Rule{runsTakeTurns}, features{Billing}},

@@ -1,6 +1,7 @@
 package rewind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -36,16 +37,9 @@ func (w *Way) reopen(p *Past, o Options) error {
 		wanted[c.Instance] = true
 	}
 	var first *Decision
-	earlier := p.earlierTries()
 	for _, d := range p.Children() {
-		if d.Reopened = wanted[childOf(d)]; !d.Reopened {
-			continue
-		}
-		for succeeded := d.HasResult(); succeeded && earlier[d] != nil; { // an earlier try would get the old result
-			d = earlier[d]
-		}
-		if first == nil || d.ID < first.ID {
-			first = d
+		if d.Reopened = wanted[childOf(d)]; d.Reopened {
+			first = cmp.Or(first, d)
 		}
 	}
 	if first == nil || first.Row < p.forkedIn || len(o.Held) > 0 {

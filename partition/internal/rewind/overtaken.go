@@ -3,6 +3,7 @@ package rewind
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/shell"
@@ -14,43 +15,38 @@ import (
 
 // followers counts steps by their items, so that one pass from the last step to the first finds all that are overtaken.
 type followers struct {
-	steps  int
-	groups map[int32]*followerGroup
-}
-
-type followerGroup struct {
 	steps int
-	items map[int32]*followers
+	// in counts the steps of each group and of each item. Its keys are the numbers of all groups and items down to there.
+	in map[string]int
 }
 
 func (f *followers) add(items []history.Item) {
-	if f.steps++; len(items) == 0 {
-		return
+	if f.steps++; f.in == nil {
+		f.in = make(map[string]int)
 	}
-	if f.groups == nil {
-		f.groups = make(map[int32]*followerGroup)
+	var group, item string
+	for _, in := range items {
+		group, item = pathsOf(item, in)
+		f.in[group]++
+		f.in[item]++
 	}
-	in := items[0]
-	if f.groups[in.Group] == nil {
-		f.groups[in.Group] = &followerGroup{items: make(map[int32]*followers)}
-	}
-	g := f.groups[in.Group]
-	if g.steps++; g.items[in.Index] == nil {
-		g.items[in.Index] = &followers{}
-	}
-	g.items[in.Index].add(items[1:])
 }
 
-// overtake reports whether any of them is not independent of a step with these items. f may be nil.
+// overtake reports whether any of them is not independent of a step with these items.
 func (f *followers) overtake(items []history.Item) bool {
-	if f == nil || f.steps == 0 {
-		return false
+	beside, group, item := f.steps, "", ""
+	for _, in := range items {
+		if group, item = pathsOf(item, in); f.in[group] < beside {
+			return true
+		}
+		beside = f.in[item]
 	}
-	if len(items) == 0 {
-		return true
-	}
-	g := f.groups[items[0].Group]
-	return g == nil || g.steps < f.steps || g.items[items[0].Index].overtake(items[1:])
+	return beside > 0
+}
+
+func pathsOf(outer string, in history.Item) (group, item string) {
+	group = outer + "/" + strconv.Itoa(int(in.Group))
+	return group, group + "/" + strconv.Itoa(int(in.Index))
 }
 
 // undoGroup has all undos: a saga goes on with the others if one fails.

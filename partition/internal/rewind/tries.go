@@ -1,6 +1,7 @@
 package rewind
 
 import (
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -34,44 +35,36 @@ func IsFurtherTry(body history.Body) bool {
 	return ok && b.SinceFirst > 0
 }
 
-// joinTries finds the tries of each activity. If one of them has succeeded, the code gets that result from the
-// first try that it waits for again.
+// joinTries gives the tries of each activity what they share. If one of them has succeeded, the code gets that result
+// from the first try that it waits for again.
 func (w *Plan) joinTries(shared map[int32]SharedTries) {
-	all := w.Past.InDecidedOrder()
-	for _, d := range all {
-		b, ok := d.Body.(*history.TaskScheduled)
-		if !ok {
+	for _, s := range w.steps {
+		if s.kind() != history.StepActivity {
 			continue
 		}
-		if first := w.Past.Decisions[d.ID-b.SinceFirst]; first != nil && first.Tries != nil {
-			d.Tries = first.Tries
-		} else {
-			earlier, inherited := shared[d.ID]
-			d.Tries = &Tries{First: d, Key: earlier.Key, Inherited: inherited, Result: earlier.Result}
+		earlier, inherited := shared[s.number()]
+		t := &Tries{First: s[0], Key: earlier.Key, Inherited: inherited, Unclear: slices.ContainsFunc(s, (*Decision).IsUnclear), Result: earlier.Result}
+		if !inherited {
+			t.Key = w.Past.keyOf(s.last(), t.First)
 		}
-		t := d.Tries
-		if !t.Inherited {
-			t.Key = w.Past.keyOf(d, t.First)
+		for _, d := range s {
+			if d.Tries = t; d.Row < w.Cut {
+				t.Last = d
+			}
+			if d.HasResult() {
+				t.Result = d.Outcome
+			}
 		}
-		t.Unclear = t.Unclear || d.IsUnclear()
-		if d.Row < w.Cut {
-			t.Last = d
+		for _, d := range s {
+			if t.Result == nil || d.HasResult() || d.Row < w.Cut && !d.IsOpen(w.Cut) {
+				continue
+			}
+			if d.Outcome == nil {
+				d.OutcomeRow = int64(len(w.Past.Rows))
+			}
+			d.Outcome = new(*t.Result)
+			d.Outcome.Body = OutcomeFor(t.Result.Body, d.ID)
 		}
-		if d.HasResult() {
-			t.Result = d.Outcome
-		}
-	}
-	for _, d := range all {
-		t := d.Tries
-		if t == nil || t.Result == nil || d.HasResult() || d.Row < w.Cut && !d.IsOpen(w.Cut) {
-			continue
-		}
-		if d.Outcome == nil {
-			d.OutcomeRow = int64(len(w.Past.Rows))
-		}
-		result := *t.Result
-		result.Body = OutcomeFor(result.Body, d.ID)
-		d.Outcome = &result
 	}
 }
 
