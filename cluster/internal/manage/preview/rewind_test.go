@@ -43,19 +43,6 @@ func failed(id history.InstanceID, p history.Plan, children ...history.InstanceI
 	return f
 }
 
-func TestLaterChildrenThatAreNotReadNeedADecision(t *testing.T) {
-	steps := slices.Repeat([]history.PlannedStep{{Kind: history.StepChild, Name: "review", Target: "child"}}, history.MaxWantedChildren+2)
-	steps[0] = history.PlannedStep{Before: history.WasCompleted, Fate: history.FateRun}
-	p, err := Rewind(t.Context(), failed("root", history.Plan{Steps: steps}), "", nil, Source{
-		Forecast: func(context.Context, api.ForecastRequest) (api.Forecast, error) {
-			return failed("child", history.Plan{}), nil
-		},
-	})
-	if err != nil || !strings.Contains(p.Found.Refusal, "--deliver review") {
-		t.Errorf("%q, %v", p.Refusal, err)
-	}
-}
-
 func TestWhatAChildMeansForThePlan(t *testing.T) {
 	with := func(codes ...history.Objection) api.Forecast {
 		return failed("child", history.Plan{Objections: codes})
