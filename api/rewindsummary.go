@@ -37,9 +37,17 @@ type RewindSummary struct {
 	Unused []history.Decision `json:"unused,omitempty"`
 }
 
-// Plan returns a plan with a step for each group.
+// Plan returns a plan with a step for each group, and with the objections that a choice may overcome.
 func (s *RewindSummary) Plan() *history.Plan {
-	sum := &history.Plan{Unused: s.Unused}
+	sum := &history.Plan{Stage: history.PlanProposed, Unused: s.Unused, MoreSteps: int(s.MoreSteps)}
+	if s.Parked {
+		sum.Stage = history.PlanParked
+	}
+	for o := range s.Objections {
+		if o != history.ObjectionImpossible && o != history.ObjectionDisplaced {
+			sum.Object(o)
+		}
+	}
 	for _, g := range s.Steps {
 		sum.Steps = append(sum.Steps, g.Step())
 	}

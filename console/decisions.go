@@ -16,17 +16,6 @@ type option struct {
 	Effect string
 }
 
-// choiceButtons name the decisions.
-var choiceButtons = map[history.Choice]string{
-	history.RunAgain:    "Let it run again",
-	history.KeepFailure: "Keep the failure",
-	history.KeepResult:  "Keep the result",
-	history.Ignore:      "Go on, even if it acts twice",
-	history.Redo:        "Redo it",
-	history.Deliver:     "Deliver it again",
-	history.Drop:        "Drop it",
-}
-
 // readGuard reads the point and the decisions of a rewind. The parameters are named like the flags.
 func (v *visit) readGuard() (*history.Guard, error) {
 	return rewindways.ReadGuard(func(name string) []string { return v.query[name] }, "")
@@ -92,7 +81,7 @@ func (v *visit) decided(unused []history.Decision) (all []decided) {
 	for i, d := range g.Decisions {
 		others := *g
 		others.Decisions = slices.Concat(g.Decisions[:i], g.Decisions[i+1:])
-		all = append(all, decided{link{choiceButtons[d.Choice], v.withGuard(&others)}, d.Step, slices.Contains(unused, d)})
+		all = append(all, decided{link{rewindways.ChoiceName(d.Choice), v.withGuard(&others)}, d.Step, slices.Contains(unused, d)})
 	}
 	return all
 }

@@ -2,7 +2,6 @@ package console
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/rewindways"
@@ -16,9 +15,7 @@ type planTable struct {
 	Summed, Urgent bool
 	Recorded       bool // see [history.Plan]
 
-	dialog  *visit                // to which the buttons lead
-	steps   []history.PlannedStep // of the whole plan, without choices
-	offered map[history.Decision]bool
+	Verb string // names the action of its links
 }
 
 type planRow struct {
@@ -30,49 +27,28 @@ type planRow struct {
 	parked    bool
 }
 
-func newPlanTable(dialog *visit, plan *history.Plan) *planTable {
-	t := &planTable{dialog: dialog, steps: slices.Clone(plan.Steps), offered: map[history.Decision]bool{}}
-	for i := range t.steps {
-		t.steps[i].Choices = nil
-	}
-	return t
-}
-
-// tableOf returns the table for the instance of a dialog.
+// tableOf returns the table of a plan. Its buttons lead to a dialog. Every row has them, also before the run parks.
 func tableOf(dialog *visit, plan *history.Plan) *planTable {
-	t := newPlanTable(dialog, plan)
-	t.Recorded = plan.Recorded
-	t.More, t.Urgent = int64(plan.MoreSteps), plan.Stage == history.PlanParked && len(dialog.decided(nil)) == 0 || slices.Contains(plan.Objections, history.ObjectionDecision)
+	parked := plan.Stage == history.PlanParked
+	t := &planTable{
+		More: int64(plan.MoreSteps), Recorded: plan.Recorded, Verb: verb(history.Action(dialog.Get("action"))),
+		Urgent: parked && len(dialog.decided(nil)) == 0 || plan.Has(history.ObjectionDecision),
+	}
 	for _, s := range plan.Steps {
-		r := planRow{PlannedStep: s, parked: plan.Stage == history.PlanParked}
+		r := planRow{PlannedStep: s, parked: parked}
 		if s.Instance != dialog.id() {
 			r.In = &link{string(s.Instance), dialog.Of(s.Instance)}
 		} else if there := plan.From != nil && *plan.From == s.Number && s.Fate != history.FateKeep; s.MayBeFrom && !there {
 			r.From = dialog.withPoint(fmt.Sprint(s.Number), "")
 		}
-		t.add(r)
+		t.Rows = append(t.Rows, r)
+	}
+	for _, w := range rewindways.Decisions(history.Change{Guard: dialog.rewindGuard()}, dialog.id(), plan) {
+		r := &t.Rows[w.Row]
+		r.Decisions = append(r.Decisions, option{link{w.Name, dialog.withGuard(w.Change.Guard)}, w.Text + "."})
 	}
 	return t
 }
-
-// add adds the row of the plan's next step, with its buttons. A decision is for all steps with a name, so only the
-// first of them offers it.
-func (t *planTable) add(r planRow) {
-	// Every row has its buttons, also before the run parks. So ask as for a parked run in which only this step has choices.
-	only := &history.Plan{Stage: history.PlanParked, Steps: slices.Clone(t.steps)}
-	only.Steps[len(t.Rows)].Choices = r.Choices
-	for _, w := range (rewindways.Way{Change: history.Change{Guard: t.dialog.rewindGuard()}}).Decisions(only) {
-		all := w.Change.Guard.Decisions
-		if d := all[len(all)-1]; !t.offered[d] {
-			t.offered[d] = true
-			r.Decisions = append(r.Decisions, option{link{choiceButtons[d.Choice], t.dialog.withGuard(w.Change.Guard)}, w.Text() + "."})
-		}
-	}
-	t.Rows = append(t.Rows, r)
-}
-
-// Verb names the action of the table's links.
-func (t *planTable) Verb() string { return verb(history.Action(t.dialog.Get("action"))) }
 
 // PlanText says what becomes of the step.
 func (r planRow) PlanText() string { return rewindways.StepText(r.PlannedStep, r.parked) }

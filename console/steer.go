@@ -88,7 +88,7 @@ func planInstance(ctx context.Context, v *visit) (*plan, error) {
 	}
 	p.Preview, err = v.client.Preview(ctx, in.ID, change)
 	if err == nil && actions.Of(change.Action).Rewinds {
-		p.showRewind(ctx, v, change)
+		p.showRewind(v, change)
 	}
 	return p, err
 }

@@ -14,7 +14,7 @@ type Facts struct {
 	Name    string // of its orchestrator
 	Status  history.Status
 	Failure *history.Failure
-	// Preview says what a rewind of this orchestration, or of one below it, would do. It may be nil; then
+	// Preview says what a rewind of an orchestration would do. It may be nil; then
 	// the advice for a failure is a dry run.
 	Preview func(history.InstanceID, history.Change) (history.Preview, error)
 	// Canceling is set if its cancellation was requested.

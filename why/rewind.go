@@ -26,6 +26,8 @@ func (a advisor) onFailed(f Facts) Answer {
 	return answer
 }
 
+var plainRewind = history.Change{Action: history.Rewind}
+
 const repairCause = "Repair the cause. Then rewind"
 
 // codeRepair says which code a failure needs before a rewind, if the failure tells that.
@@ -52,9 +54,7 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 		answer.Advice = append(answer.Advice, a.dryRun(f))
 		return nil
 	}
-	try := func(c history.Change) (history.Preview, error) { return f.Preview(a.id, c) }
-	first := rewindways.Way{Run: a.id, Change: history.Change{Action: history.Rewind}}
-	p, err := try(first.Change)
+	p, err := f.Preview(a.id, plainRewind)
 	if err != nil {
 		return err
 	}
@@ -70,96 +70,41 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	if hasUnreadInput(f.Failure, p.Plan) {
 		answer.Advice = slices.Insert(answer.Advice, 0, Advice{"A rewind keeps the input. If that is wrong, start it again with the right one", a.startAgain(f)})
 	}
-	ways, err := first.Accepted(p, try)
-	if err != nil {
-		return err
-	}
-	if above := rewindways.Above(p.Plan); above != nil {
-		answer.Advice = append(answer.Advice, Advice{rewindways.AboveText(above), advisor{a.hub, above.Instance}.about("why")})
-	}
-	answer.Advice = append(answer.Advice, a.cleanupsBelow(p.Plan)...)
-	if len(ways) == 0 {
-		answer.Advice = append(answer.Advice, a.withoutRewind(p.Plan))
-		return nil
-	}
-	const repairCode = "Deploy a fix first, because the same code would fail again. Then rewind"
-	repair, others := repairCause, []rewindways.Way(nil)
-	if rewindways.FailsAgain(p.Plan) && codeRepair(f) == "" {
-		if others, err = rewindways.Check(first.Froms(a.id, p.Plan), try); err != nil {
-			return err
-		}
-		if repair = repairCode; p.Plan.Point == history.PointTimeout && len(others) > 0 {
-			ways = nil
-		}
-	} else if child, err := a.childThatFailsAgain(f, ways[0]); err != nil {
-		return err
-	} else if child != "" {
-		text := fmt.Sprintf("As it is, its sub-orchestration %s would fail again. See what that needs", child)
-		answer.Advice, repair = append(answer.Advice, Advice{text, advisor{a.hub, child}.about("why")}), "When that is repaired, rewind"
-	}
-	if i := slices.IndexFunc(p.Plan.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonReplaced }); i >= 0 {
-		other := advisor{a.hub, p.Plan.Steps[i].Target}
-		answer.Sentences = append(answer.Sentences, fmt.Sprintf("%s is no longer its sub-orchestration: another run has that ID, as after a restart. "+
-			"A rewind does not get the result of that run, so this step fails again.", other.id))
-		answer.Advice = append(answer.Advice, Advice{"See whether that run has done the work", other.about("status")})
-		if repair == repairCause {
-			repair = "Only if other steps should run again, repair their cause and rewind"
-		}
-	}
-	for i := range ways {
-		ways[i].Texts = slices.Insert(ways[i].Texts, 0, cmp.Or(codeRepair(f), repair))
-	}
-	var undos []rewindways.Way // an undo that has failed leaves an effect in force, so it comes first
-	others = slices.DeleteFunc(others, func(w rewindways.Way) bool {
-		finishes := slices.ContainsFunc(p.Plan.Steps, func(s history.PlannedStep) bool {
-			return s.Instance == a.id && s.Reason == history.ReasonUndoForgotten && fmt.Sprint(s.Number) == w.Change.Guard.From
-		})
-		if finishes {
-			undos = append(undos, w)
-		}
-		return finishes
-	})
-	answer.Advice = append(answer.Advice, a.onWays(slices.Concat(undos, ways, others))...)
+	answer.Advice = slices.Concat(answer.Advice, a.onRelatives(p.Plan), a.onPlan(p, codeRepair(f)))
 	return nil
 }
 
-// maxChildPlans bounds the children that an answer looks at.
-const maxChildPlans = 5
-
-// cleanupsBelow points to the children with a failed cleanup, if the rewind of p would forget a cancellation.
-func (a advisor) cleanupsBelow(p *history.Plan) (all []Advice) {
-	if !p.Uncancels || !p.Has(history.ObjectionRepeats) {
-		return nil
+// onRelatives points to the run that has used the outcome of this one, and to the child whose failure has ended it.
+func (a advisor) onRelatives(p *history.Plan) (all []Advice) {
+	if above := rewindways.Above(a.id, p); above != nil {
+		all = append(all, Advice{rewindways.AboveText(above), advisor{a.hub, above.Instance}.about("why")})
 	}
 	for _, s := range p.Steps {
-		if s.Reason == history.ReasonUndoForgotten && s.Before != history.WasCompleted && s.Instance != a.id && len(all) < maxChildPlans {
-			text := fmt.Sprintf("To finish only the cleanup, see what its sub-orchestration %s needs to run the undo %q again", s.Instance, s.Name)
-			all = append(all, Advice{text, advisor{a.hub, s.Instance}.about("why")})
+		if s.Instance == a.id && p.From != nil && s.Number == *p.From && s.Kind == history.StepChild && s.Reason != history.ReasonReplaced {
+			text := fmt.Sprintf("See what its sub-orchestration %s needs, and whether that would fail again", s.Target)
+			all = append(all, Advice{text, advisor{a.hub, s.Target}.about("why")})
 		}
 	}
 	return all
 }
 
-// childThatFailsAgain returns a child that cannot be rewound, or only to its own error or an expired time limit; or "".
-func (a advisor) childThatFailsAgain(f Facts, w rewindways.Way) (history.InstanceID, error) {
-	if w.Plan == nil {
-		return "", nil
+// onPlan advises a plain rewind, or the ways that may overcome its refusal. repair is that of [codeRepair].
+func (a advisor) onPlan(p history.Preview, repair string) []Advice {
+	if repair == "" && p.Plan.Point == history.PointOwnError {
+		repair = "Deploy a fix first, because the same code would fail again. Then rewind"
 	}
-	read := 0
-	for _, s := range w.Plan.Steps {
-		isPoint := s.Instance == a.id && w.Plan.From != nil && s.Number == *w.Plan.From
-		if isPoint && s.Kind == history.StepChild && s.Reason == history.ReasonStaysFailed {
-			return s.Target, nil
+	repair = cmp.Or(repair, repairCause)
+	if rewindways.Refused(p) {
+		if ways := rewindways.All(plainRewind, a.id, p.Plan); len(ways) > 0 {
+			return append([]Advice{{Text: repair + ", with one of these choices"}}, a.onWays(ways)...)
 		}
-		if s.Reason != history.ReasonRewound || read == maxChildPlans {
-			continue
-		}
-		read++
-		if p, err := f.Preview(s.Target, w.Change); err != nil || rewindways.FailsAgain(p.Plan) {
-			return s.Target, err
-		}
+		return []Advice{a.withoutRewind(p.Plan)}
 	}
-	return "", nil
+	further := a.onWays(rewindways.Ways(plainRewind, a.id, p.Plan))
+	if p.Plan.Point == history.PointTimeout && len(further) > 0 {
+		return further
+	}
+	return append([]Advice{{repair, a.about("rewind")}}, further...)
 }
 
 func aboutUndone(steps []history.UndoneStep) []string {
@@ -203,8 +148,7 @@ func (a advisor) onDecision(c history.Cause, f Facts) (*history.Plan, []Advice) 
 	if f.Preview == nil {
 		return nil, all
 	}
-	plain := rewindways.Way{Change: history.Change{Action: history.Rewind}}
-	p, err := f.Preview(a.id, plain.Change)
+	p, err := f.Preview(a.id, plainRewind)
 	if err != nil {
 		all = append(all, Advice{fmt.Sprintf("Its plan could not be read (%v). Ask for it again", err), a.command("rewind", []string{string(a.id)}, "--dry-run")})
 	} else if p.Plan != nil && p.Plan.Stage == history.PlanProposed { // it has claimed its steps meanwhile
@@ -213,7 +157,7 @@ func (a advisor) onDecision(c history.Cause, f Facts) (*history.Plan, []Advice) 
 		if p.Plan.Recorded {
 			all[0].Text = "Decide. Other code would not help, because the history has the step that is held back"
 		}
-		all = append(all, a.onWays(plain.Decisions(p.Plan))...)
+		all = append(all, a.onWays(rewindways.All(plainRewind, a.id, p.Plan))...)
 	}
 	return p.Plan, all
 }

@@ -7,36 +7,32 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
-func TestOnlyAcceptedRewindsAreAdvised(t *testing.T) {
-	// Each case has the objection to each rewind, by its flags. The others are refused without a plan.
-	for want, objections := range map[string]map[string]history.Objection{
-		"rewind a":                           {"": ""},
-		"rewind a --allow-repeats --dry-run": {"": "repeats", "--allow-repeats": ""},
-		"rewind a --undone keep":             {"": "undone", "--undone redo": "undone", "--undone keep": ""},
-		"history a":                          {"": "undone", "--undone redo": "impossible", "--undone keep": "impossible"},
-		"restart a --allow-repeats":          {"": "displaced"},
-		"rewind a --dry-run":                 {},
-
-		"rewind a --undone redo; rewind a --undone keep": {"": "undone", "--undone redo": "", "--undone keep": ""},
+func TestAdviceFollowsTheObjection(t *testing.T) {
+	for objection, want := range map[history.Objection]string{
+		"":           "rewind a",
+		"repeats":    "rewind a --allow-repeats --dry-run",
+		"undone":     "rewind a --undone redo; rewind a --undone keep",
+		"impossible": "history a",
+		"displaced":  "restart a --allow-repeats",
+		"no plan":    "rewind a --dry-run",
 	} {
-		preview := func(_ history.InstanceID, c history.Change) (history.Preview, error) {
-			o, known := objections[strings.Join(rewindways.Flags(c), " ")]
-			if !known {
-				return history.Preview{Refusal: "no"}, nil
-			}
-			p := history.Preview{Refusal: string(o), Plan: &history.Plan{Guarded: true}}
-			if o != "" {
-				p.Plan.Objections = []history.Objection{o}
+		preview := func(history.InstanceID, history.Change) (history.Preview, error) {
+			p := history.Preview{Refusal: string(objection), Plan: &history.Plan{Guarded: true}}
+			if objection == "no plan" {
+				p.Plan = nil
+			} else if objection != "" {
+				p.Plan.Object(objection)
 			}
 			return p, nil
 		}
 		a := advisor{"default", "a"}.onFailed(Facts{Failure: &history.Failure{}, Preview: preview})
 		var commands []string
 		for _, one := range a.Advice[1:] {
-			commands = append(commands, strings.Join(one.Command[1:], " "))
+			if len(one.Command) > 0 {
+				commands = append(commands, strings.Join(one.Command[1:], " "))
+			}
 			if strings.Contains(a.String()+one.Text, "--") || strings.Contains(one.Text, "new idempotency keys") != slices.Contains(one.Command, "redo") {
 				t.Errorf("%s\n%v", a, one)
 			}

@@ -151,7 +151,7 @@ func (s *outage) rewindsAnApology() {
 	s.hasDone("")
 	s.says(cli.ExitDecision, "rewind apology1 --run-again ship", table, "reprise rewind apology1 --ignore mail")
 	s.says(cli.ExitDecision, "rewind parent1 --run-again ship", "waits for its sub-orchestration")
-	s.says(cli.ExitRefused, "rewind parent1 --ignore mail", "--parent parent1", "--waits-for decision")
+	s.says(cli.ExitRefused, "rewind parent1 --ignore mail")
 	s.says(cli.ExitOK, "why parent1", table, "--ignore mail", "!rewind parent1 ")
 	s.says(cli.ExitOK, "why parent1 -o json", `"stage": "parked"`)
 	s.says(cli.ExitOK, "now", `2 × orchestrator "order" needs a decision`, "Filter --name order --waits-for decision")
@@ -176,6 +176,13 @@ func TestGuardedBulkRewind(t *testing.T) {
 	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail --dry-run", "!--ignore mail")
 	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail --ignore mial --yes", "rewind --ignore mail", `"mial" names no step`, `!"mail" names`)
 	s.hasDone("ship ship")
+}
+
+// They may be parked for another reason, such as a withdrawn release.
+func TestAJobDoesNotSayThatOpenRunsHaveNotParked(t *testing.T) {
+	s := newOutage(t)
+	s.fail("sleep1")
+	s.says(cli.ExitOK, "rewind --name order --yes --observe 1s", "1 of them has not ended, and may still need a decision", "reprise now", "!not parked")
 }
 
 func TestAJobWithARefusedRunHasFailed(t *testing.T) {
@@ -234,7 +241,7 @@ func TestAdviceForARestartedChild(t *testing.T) {
 	s.fail("passes1")
 	s.says(cli.ExitOK, "restart passed --allow-repeats")
 	s.says(cli.ExitOK, "wait passed")
-	s.says(cli.ExitOK, "why passes1", "passed is no longer its sub-orchestration", "another run has its ID", "reprise status passed", "!reprise why passed")
+	s.says(cli.ExitOK, "why passes1", "stays failed: another run has its ID", "!reprise why passed")
 }
 
 func TestDryRunsNameUntakenEvents(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/shell"
@@ -14,22 +15,27 @@ import (
 var risks = map[history.StepReason]string{
 	history.ReasonAtMostOnce: StopLostText + ". Ask the service whether the step has taken effect. Run it again only if it has not",
 	history.ReasonUnanswered: "Look at the entity first. Send the call again only if the entity has not run it, and will not",
-	history.ReasonActed:      "Steps that may have acted run again with new idempotency keys, so a payment is made twice. Check first that this does no harm",
+	history.ReasonActed:      "Steps that may have acted run again with new idempotency keys. Check first that this does no harm",
 	history.ReasonTakenID:    "The run that has the ID stands in for the sub-orchestration. Check first that it does the same work, or else purge it",
 	history.ReasonChildGone:  "The purged sub-orchestration runs all its steps again. Check first that this does no harm",
 }
 
-// otherRisk stands for those of no single step.
-const otherRisk = "Work may be done twice, as the refusal says. Check first that this does no harm"
+// repeatsText says what to check before repeats are allowed.
+func repeatsText(p *history.Plan) string {
+	text := "If you allow repeats, a step that has had its effect may have it again, such as a second payment"
+	for _, s := range p.Steps {
+		if risk := risks[s.Reason]; !strings.Contains(text, risk) {
+			text += ". " + risk
+		}
+	}
+	if p.Uncancels {
+		text += ". " + UncancelsText
+	}
+	return text
+}
 
 // StopLostText comes before a look at a step with an unknown outcome.
 const StopLostText = "If the step's worker or node was lost, make sure first that this process is stopped: one that only hangs can still act"
-
-// These go with [history.KeepFailure] for steps that must run at most once.
-const (
-	keepsFailureText = "If the step has taken effect, keep its failure, so that only the other failed steps run again. The code gets its old error, so finish that part by hand"
-	keepsSomeText    = "To run one of these steps again, leave it out, and allow repeats"
-)
 
 // DroppedText says that an ID has dropped events, for which a rewound run may wait for ever.
 func DroppedText(hub history.TaskHub, id history.InstanceID) string {
@@ -99,16 +105,32 @@ func NamesReplies(p *history.Plan, step string) bool {
 	return len(named) > 0 && !slices.ContainsFunc(named, func(s history.PlannedStep) bool { return s.Kind != history.StepReply })
 }
 
-// AloneText says when a child may be rewound in spite of [history.ObjectionParent].
-const AloneText = "Only if nothing replaces this sub-orchestration, rewind it alone. If another step has replaced it, the work is done twice. After a refund, the work is not paid for"
+// aloneText says when a child may be rewound in spite of [history.ObjectionParent].
+const aloneText = "Only if nothing replaces this sub-orchestration, rewind it alone. If another step has replaced it, the work is done twice. After a refund, the work is not paid for"
 
 // AboveText advises a look at the result of [Above].
 func AboveText(s *history.PlannedStep) string {
 	return fmt.Sprintf("It is a part of %s. See first what that has done since, and rewind or decide there if you can", s.Instance)
 }
 
-func decisionText(c history.Choice, s history.PlannedStep) string {
-	switch {
+// ChoiceName names a decision, as on a button.
+func ChoiceName(c history.Choice) string { return choiceNames[c] }
+
+var choiceNames = map[history.Choice]string{
+	history.RunAgain:    "Let it run again",
+	history.KeepFailure: "Keep the failure",
+	history.KeepResult:  "Keep the result",
+	history.Ignore:      "Go on, even if it acts twice",
+	history.Redo:        "Redo it",
+	history.Deliver:     "Deliver it again",
+	history.Drop:        "Drop it",
+}
+
+// decisionText says what a decision for a step of a plan does, and when to choose it.
+func decisionText(c history.Choice, s history.PlannedStep, p *history.Plan) string {
+	switch released := ReleasedText(p, s.Name); {
+	case c == history.KeepFailure && s.Reason == history.ReasonAtMostOnce:
+		return fmt.Sprintf("If %q has taken effect, keep its failure, so that only the other failed steps run again. The code gets its old error, so finish that part by hand", s.Name)
 	case c == history.KeepFailure:
 		return fmt.Sprintf("Do not run %q again; the code gets its old failure. Choose this if a later step has replaced it, or has refunded earlier work", s.Name)
 	case c == history.KeepResult:
@@ -125,11 +147,12 @@ func decisionText(c history.Choice, s history.PlannedStep) string {
 	case c == history.Deliver:
 		return fmt.Sprintf("Deliver %q again. Choose this only if it holds whatever the new result is", s.Name)
 	case s.Kind == history.StepReply:
-		return fmt.Sprintf("Continue whatever the code replies to %q. Its caller does not hear of that, so tell them if the difference matters", s.Name)
+		return fmt.Sprintf("Continue whatever the code replies to %q. Its caller does not hear of that, so tell them if the difference matters. %s", s.Name, released)
 	case s.Reason == history.ReasonOtherInput:
-		return fmt.Sprintf("Run %q a second time, with the new input. If it is a payment, refund the first one yourself", s.Name)
+		return fmt.Sprintf("Run %q a second time, with the new input. If it is a payment, refund the first one yourself. %s", s.Name, released)
+	default:
+		return fmt.Sprintf("Continue without %q. Its effect is not undone, and it runs again if the code calls it with another input. %s", s.Name, released)
 	}
-	return fmt.Sprintf("Continue without %q. Its effect is not undone, and it runs again if the code calls it with another input", s.Name)
 }
 
 // ObjectionText says for people what an objection means, and what to do about it. It names no flag and no button.
@@ -146,15 +169,15 @@ var objections = map[history.Objection]string{
 	history.ObjectionImpossible: "No choice overcomes that.",
 }
 
-// UndoneText says what a choice does to the steps that a saga has undone.
+// UndoneText says what a choice does to the steps that a saga has undone. It lacks the last full stop.
 func UndoneText(u history.Undone) string {
 	switch u.Choice() {
 	case history.RedoUndone:
-		return "These steps run again, with new idempotency keys. A service that goes by the order number ignores them."
+		return "The undone steps run again, with new idempotency keys, so a refunded payment is charged again. A service that goes by the order number ignores them"
 	case history.KeepUndone:
-		return "These steps do not run again. Restore their effects by hand first."
+		return "The undone steps keep their results, and do not run again. Restore their effects by hand first"
 	}
-	return "Choose whether to redo or to keep these steps."
+	return "Choose whether to redo or to keep these steps"
 }
 
 // UncancelsText warns of a rewind whose plan has [history.Plan].Uncancels.

@@ -1,8 +1,7 @@
 package rewindways
 
 import (
-	"fmt"
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
@@ -10,37 +9,42 @@ import (
 
 func TestWaysSayThatTheyTakeACancellationBack(t *testing.T) {
 	for _, uncancels := range []bool{true, false} {
-		refused := history.Preview{Refusal: "undone", Plan: &history.Plan{Guarded: true, Objections: []history.Objection{history.ObjectionUndone}}}
-		ways, err := Way{}.Accepted(refused, func(history.Change) (history.Preview, error) {
-			return history.Preview{Plan: &history.Plan{Guarded: true, Uncancels: uncancels}}, nil
-		})
-		if err != nil || len(ways) != 2 {
-			t.Fatalf("uncancels %t: got %v and %v, want redo and keep", uncancels, ways, err)
-		}
-		for _, w := range ways {
-			if slices.Contains(w.Texts, UncancelsText) != uncancels {
-				t.Errorf("uncancels %t: the texts are %q", uncancels, w.Texts)
-			}
+		ways := All(history.Change{}, "run", &history.Plan{Uncancels: uncancels, Objections: []history.Objection{history.ObjectionRepeats}})
+		if len(ways) != 1 || strings.Contains(ways[0].Text, UncancelsText) != uncancels {
+			t.Errorf("uncancels %t: got %v", uncancels, ways)
 		}
 	}
 }
 
-func TestWaysKeepTheFailureOfAStepThatHasActed(t *testing.T) {
-	once := func(of history.InstanceID, number int32) history.PlannedStep {
-		return history.PlannedStep{Instance: of, Number: number, Name: "pay", Reason: history.ReasonAtMostOnce}
+func TestWaysAddOneChoice(t *testing.T) {
+	step := func(of history.InstanceID, number int32, reason history.StepReason, choices ...history.Choice) history.PlannedStep {
+		return history.PlannedStep{Instance: of, Number: number, Name: "pay", Fate: history.FateDecide, Reason: reason, Choices: choices}
 	}
-	child := history.PlannedStep{Instance: "run", Number: 7, Kind: history.StepChild, Target: "child"}
-	for want, steps := range map[string][]history.PlannedStep{
-		"[--keep-failure 4]":                  {once("run", 4)},
-		"[--keep-failure 4 --keep-failure 7]": {once("run", 4), child, once("child", 1), once("child", 2)},
-		"[--keep-failure pay]":                {once("child", 1)},
+	const once, unread, kept = history.ReasonAtMostOnce, history.ReasonKeyUnread, history.ReasonResultKept
+	above := history.PlannedStep{Instance: "parent", Kind: history.StepChild, Name: "ship", Target: "run"}
+	for _, c := range []struct {
+		want       string
+		given      history.Undone
+		objections []history.Objection
+		steps      []history.PlannedStep
+	}{
+		{"--undone redo; --undone keep", "", []history.Objection{"undone"}, nil},
+		{"--undone keep --allow-repeats", history.RedoUndone.AllowRepeats(), []history.Objection{"undone"}, nil},
+		{"", "", []history.Objection{"undone", "impossible"}, nil},
+		{"--with-parents; --run-again ship", "", []history.Objection{"parent"}, []history.PlannedStep{above}},
+		{"--allow-repeats; --keep-failure pay", "", []history.Objection{"repeats"}, []history.PlannedStep{step("run", 4, once), step("child", 1, once)}},
+		{"--allow-repeats; --keep-failure 4", "", []history.Objection{"repeats"}, []history.PlannedStep{step("run", 4, once), step("run", 5, history.ReasonSameKey)}},
+		{"--redo pay", "", []history.Objection{"decision"}, []history.PlannedStep{step("run", 4, unread, history.Redo)}},
+		// The name would also redo the payment that is in force.
+		{"--redo 4", "", []history.Objection{"decision"}, []history.PlannedStep{step("run", 4, unread, history.Redo), step("run", 5, kept)}},
+		{"", "", []history.Objection{"decision"}, []history.PlannedStep{step("child", 4, unread, history.Redo), step("run", 5, kept)}},
 	} {
-		refused := history.Preview{Refusal: "once", Plan: &history.Plan{Guarded: true, Steps: steps, Objections: []history.Objection{history.ObjectionRepeats}}}
-		ways, err := Way{Run: "run"}.Accepted(refused, func(history.Change) (history.Preview, error) {
-			return history.Preview{Plan: &history.Plan{Guarded: true}}, nil
-		})
-		if err != nil || len(ways) != 2 || !ways[0].Change.Undone.AllowsRepeats() || fmt.Sprint(Flags(ways[1].Change)) != want {
-			t.Errorf("got %v and %v, want repeats, and %s", ways, err, want)
+		var got []string
+		for _, w := range All(history.Change{Undone: c.given}, "run", &history.Plan{Objections: c.objections, Steps: c.steps}) {
+			got = append(got, strings.Join(Flags(w.Change), " "))
+		}
+		if strings.Join(got, "; ") != c.want {
+			t.Errorf("%v: got %q, want %q", c.objections, got, c.want)
 		}
 	}
 }

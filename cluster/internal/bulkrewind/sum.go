@@ -48,15 +48,12 @@ func (n *sum) add(id history.InstanceID, preview history.Preview, g *history.Gua
 			n.Examples[code] = fmt.Sprintf("%s: %s", id, cmp.Or(preview.ShortRefusal, preview.Refusal))
 		}
 	}
-	undecided := func(s history.PlannedStep) bool { // the plan of a parked run is from before the decisions
-		return s.Fate == history.FateDecide && !slices.ContainsFunc(s.Choices, func(c history.Choice) bool { return g.Chooses(c, s.Number, s.Name) })
-	}
 	switch {
 	case len(p.Objections) > 0:
 		if n.Objected++; rewindways.OnlyRepeats(p) {
 			n.NeedRepeats++
 		}
-	case slices.ContainsFunc(p.Steps, undecided):
+	case rewindways.Undecided(p, g):
 		n.MayPark++
 	}
 	n.MoreSteps += int64(p.MoreSteps)

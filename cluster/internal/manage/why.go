@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise/api"
@@ -77,11 +76,10 @@ func (dg *Diagnosis) Why(ctx context.Context, ref api.InstanceRef) (why.Answer, 
 	})
 }
 
-// rewindPreviews implements [why.Facts].Preview. All calls share one time limit.
+// rewindPreviews implements [why.Facts].Preview.
 func (dg *Diagnosis) rewindPreviews(ctx context.Context, hub history.TaskHub) func(history.InstanceID, history.Change) (history.Preview, error) {
-	deadline := sync.OnceValue(func() time.Time { return time.Now().Add(failoverTimeout) })
 	return func(id history.InstanceID, c history.Change) (history.Preview, error) {
-		ctx, cancel := context.WithDeadline(ctx, deadline())
+		ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
 		defer cancel()
 		p, err := dg.repairs.Preview(ctx, api.InstanceRef{Hub: hub, ID: id}, c)
 		if errors.Is(err, api.ErrNotFound) {

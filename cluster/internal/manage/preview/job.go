@@ -90,7 +90,7 @@ func (s *consequences) ofRewinds(f JobFacts) {
 		s.addIf(o != history.ObjectionUndone, "%d of them would be refused. %s", n.Objections[o], "For example, "+n.Examples[o])
 	}
 	s.addIf(n.NeedRepeats > 0, "In all, %d of them would be refused unless you allow repeats.", n.NeedRepeats)
-	s.addIf(n.Undone > 0 || partly && f.Change.Action != history.Restart && !f.Change.OnlyDecides(f.Filter), "A saga has undone steps in %d of them. The %s is refused for %d of these. %s",
+	s.addIf(n.Undone > 0 || partly && f.Change.Action != history.Restart && !f.Change.OnlyDecides(f.Filter), "A saga has undone steps in %d of them. The %s is refused for %d of these. %s.",
 		n.Undone, f.Change.Action, n.Refused, rewindways.UndoneText(f.Change.Undone))
 	s.addIf(f.Change.Undone.AllowsRepeats(), repeatsAllowed)
 }

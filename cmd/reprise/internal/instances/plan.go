@@ -77,32 +77,40 @@ func inputText(s history.PlannedStep, input history.Payload, target history.Inst
 	return text + cli.Suffix(" → ", string(target))
 }
 
-// waysText lists commands to choose from.
-func (r rewind) waysText(id history.InstanceID, title string, ways []rewindways.Way) (text cli.Layout) {
-	if len(ways) > 0 {
-		text = cli.Sprintf("\n%s:\n", title)
-	}
-	for _, w := range ways {
+// waysText lists the ways from a change whose plan is p. command makes a line of their flags. id is empty for a job.
+func waysText(id history.InstanceID, given client.Change, p *history.Plan, command func(flags []string) string) (text cli.Layout) {
+	for _, w := range rewindways.All(given, id, p) {
 		when, flags := w.Advice()
+		text += cli.Sprintf("* %s:\n    %s\n", when, command(flags))
+	}
+	title := "It parks if it needs a decision. You can also decide beforehand"
+	switch {
+	case text == "":
+		return ""
+	case id == "":
+		title = fmt.Sprintf("To %s them in another way, use these flags", given.Action)
+	case len(p.Objections) > 0:
+		title = fmt.Sprintf("Nothing was changed. To %s it, you must choose", given.Action)
+	case p.Recorded:
+		title = "Other code would not help, because the history has the step that is held back. So decide"
+	case p.Stage == history.PlanParked:
+		title = "Deploy code that asks for the old steps again, or choose below"
+	case rewindways.FailsAgain(p):
+		title = "Unless you have deployed a fix, it fails again. You can go further back"
+	}
+	return cli.Sprintf("\n%s. A decision applies to all steps with that name; for one step, give its number:\n", title) + text
+}
+
+// ways is [waysText] for one run.
+func (r rewind) ways(id history.InstanceID, given client.Change, p *history.Plan) cli.Layout {
+	return waysText(id, given, p, func(flags []string) string {
 		if r.as != "" {
 			flags = append(flags, "--id="+string(r.as))
 		} else if r.change.NewIDs {
 			flags = append(flags, "--new-id")
 		}
-		text += cli.Sprintf("* %s:\n    %s\n", when, r.p.HintWith(r.c, string(r.change.Action), []string{string(id)}, flags))
-	}
-	return text
-}
-
-// decisionsText lists the decisions that could be added to a rewind.
-func (r rewind) decisionsText(id history.InstanceID, change client.Change, plan *history.Plan) cli.Layout {
-	title := "It parks if it needs a decision. You can also decide beforehand, for all steps with a name"
-	if plan.Recorded {
-		title = "Other code would not help, because the history has the step that is held back. Decide for all steps with a name"
-	} else if plan.Stage == history.PlanParked {
-		title = "Deploy code that asks for the old steps again, or choose below. A choice applies to all steps with that name"
-	}
-	return r.waysText(id, title, rewindways.Way{Change: change}.Decisions(plan))
+		return r.p.HintWith(r.c, string(r.change.Action), []string{string(id)}, flags)
+	})
 }
 
 // warnUnused names the decisions of a rewind that have no effect.

@@ -188,10 +188,7 @@ func (r rewind) preview(ctx context.Context, id history.InstanceID) error {
 	if preview.Plan != nil {
 		warnUnused(r.p, preview.Plan.Unused)
 	}
-	if rewindways.Refused(preview) {
-		r.noteParkedChildren(ctx, id)
-	}
-	return showPreviewWith(r.p, r.t, id, preview, r.choices(ctx, id, preview))
+	return showPreviewWith(r.p, r.t, id, preview, r.choices(id, preview.Plan))
 }
 
 // run changes one orchestration.
@@ -222,43 +219,23 @@ func (r rewind) explain(ctx context.Context, id history.InstanceID, err error) e
 	if !errors.Is(err, client.ErrRefused) {
 		return err
 	}
-	r.noteParkedChildren(ctx, id)
 	switch preview, _ := r.plan(ctx, id, r.change); {
 	case preview.Plan == nil || !rewindways.Refused(preview):
 	case r.t.Output == "json":
 		return errors.Join(err, r.p.PrintJSON(preview))
 	default:
-		cli.Printf(r.p.Stderr, "%s%s\n", planText(id, preview.Plan), r.choices(ctx, id, preview))
+		cli.Printf(r.p.Stderr, "%s%s\n", planText(id, preview.Plan), r.choices(id, preview.Plan))
 	}
 	return err
 }
 
-// noteParkedChildren says how to reach the children for which a refused decision may have been meant.
-func (r rewind) noteParkedChildren(ctx context.Context, id history.InstanceID) {
-	if len(r.change.Guard.Decisions) == 0 {
-		return
-	}
-	f := client.Filter{Parent: id, WaitsFor: history.WaitsForDecision.String()}
-	if page, err := readPage(ctx, r.c, f, 1, nil); err != nil {
-		r.p.Note("could not look for parked sub-orchestrations: %v", err)
-	} else if len(page.Instances) > 0 {
-		r.p.Note("a decision for %s does not reach its parked sub-orchestrations; see their choices:\n  %s %s --dry-run", id, r.p.Hint(r.c, "rewind"), filterText(f))
-	}
-}
-
 // choices lists the commands that overcome a refusal, or that decide for the steps of a plan.
-func (r rewind) choices(ctx context.Context, id history.InstanceID, preview history.Preview) cli.Layout {
-	plan := preview.Plan
+func (r rewind) choices(id history.InstanceID, plan *history.Plan) (text cli.Layout) {
 	if plan == nil || r.t.Output == "json" {
 		return ""
 	}
-	try := func(change client.Change) (history.Preview, error) { return r.plan(ctx, id, change) }
-	ways, err := rewindways.Way{Run: id, Change: r.change}.Others(preview, try)
-	if err != nil {
-		r.p.Note("could not check the other choices: %v", err)
-	}
-	if above := rewindways.Above(plan); above != nil {
-		return cli.Sprintf("\n%s:\n    %s\n", rewindways.AboveText(above), r.p.Hint(r.c, "why", string(above.Instance))) + r.waysText(id, "Otherwise", ways)
+	if above := rewindways.Above(id, plan); above != nil {
+		text = cli.Sprintf("\n%s:\n    %s\n", rewindways.AboveText(above), r.p.Hint(r.c, "why", string(above.Instance)))
 	}
 	if plan.Guarded && plan.Has(history.ObjectionImpossible) {
 		r.p.Note("a restart repeats all steps with new idempotency keys; if that would pay twice, finish the work by hand")
@@ -266,10 +243,7 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 	if plan.Point == history.PointMissing && len(plan.Steps) > 0 {
 		r.p.Note("to run a step again, give its number or its name to --from")
 	}
-	if rewindways.Refused(preview) {
-		return r.waysText(id, fmt.Sprintf("Nothing was changed. To %s it, you must choose", r.change.Action), ways)
-	}
-	return r.waysText(id, "Unless you have deployed a fix, it fails again. You can go further back", ways) + r.decisionsText(id, r.change, plan)
+	return text + r.ways(id, r.change, plan)
 }
 
 // printEvent prints the line of an event. Before a rewind, it prints the steps that this has taken out of the history.

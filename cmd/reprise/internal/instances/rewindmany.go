@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkview"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/shell"
 )
@@ -50,25 +49,7 @@ func printPlans(p *cli.Program, job api.JobPreview, change client.Change) error 
 	if n.MoreSteps > 0 {
 		cli.Printf(w, "and %d more\n", n.MoreSteps)
 	}
-	for i, way := range bulkview.OtherRewinds(job, change) {
-		if i == 0 {
-			cli.Printf(w, "\nOther ways to %s them:\n", change.Action)
-		}
-		text, flags := way.Advice()
-		cli.Printf(w, "* %s:\n    %s\n", text, shell.Join(flags))
-	}
-	var ways []rewindways.Way
-	if n.MayPark+n.Objected > n.Objections[history.ObjectionParent] { // otherwise all is decided
-		ways = slices.DeleteFunc(rewindways.Way{}.Decisions(n.Plan()), func(w rewindways.Way) bool {
-			return slices.Contains(change.Guard.With().Decisions, w.Change.Guard.Decisions[0])
-		})
-	}
-	for i, way := range ways {
-		if i == 0 {
-			cli.Printf(w, "\nTo decide for all steps or messages with a name, add a flag:\n")
-		}
-		cli.Printf(w, "* %s:\n    %s\n", way.Text(), shell.Join(rewindways.Flags(way.Change)))
-	}
+	cli.Printf(w, "%s", waysText("", change, n.Plan(), shell.Join))
 	return w.Flush()
 }
 
@@ -132,22 +113,20 @@ func (r rewind) reportParked(ctx context.Context, job client.Job, matched map[hi
 		page, err := readPage(ctx, r.c, f, maxWatched, nil)
 		return int64(len(slices.DeleteFunc(page.Instances, func(in client.Instance) bool { return !matched[in.ID] }))), err
 	}
-	var open, own, all int64
+	var open, own int64
 	err := observe(ctx, r.patience, func(ctx context.Context) (done bool, err error) {
 		if open, err = count(ctx, running); err == nil {
 			own, err = count(ctx, parked)
 		}
-		if err == nil {
-			all, err = r.c.Count(ctx, inHub)
-		}
 		return open == own, err
 	})
-	if err != nil {
+	all, uncounted := r.c.Count(ctx, inHub)
+	if err = errors.Join(err, uncounted); err != nil || r.patience == 0 {
 		return err
 	}
 	choices := func(f client.Filter) string { return r.p.Hint(r.c, "rewind") + " " + filterText(f) + " --dry-run" }
 	if open > own {
-		r.p.Note("%s not parked so far; \"%s\" shows if that changes", counted(open-own, "of them is running, and has", "of them are running, and have"), r.p.Hint(r.c, "now"))
+		r.p.Note("%s not ended, and may still need a decision; \"%s\" shows what holds them up", counted(open-own, "of them has", "of them have"), r.p.Hint(r.c, "now"))
 	}
 	if all > own {
 		r.p.Note("%s parked since the job began, perhaps not because of it; see the choices:\n  %s",

@@ -86,7 +86,7 @@ func (r rewind) report(ctx context.Context, id history.InstanceID) error {
 		if now.Instance != id {
 			text = cli.Sprintf("%s was rewound, and waits for its sub-orchestration %s, which is parked until you decide.\n", id, now.Instance)
 		}
-		text += planText(now.Instance, now.Plan) + r.decisionsText(now.Instance, client.Change{}, now.Plan)
+		text += planText(now.Instance, now.Plan) + r.ways(now.Instance, client.Change{}, now.Plan)
 		now.failure = fmt.Errorf("%s %w", now.Instance, cli.ErrNeedsDecision)
 	default:
 		text = cli.Sprintf("%s was rewound. It may still park, and ask you whether to repeat a step. See what it waits for:\n    %s\n", id, r.p.Hint(r.c, "why", string(id)))
