@@ -39,8 +39,7 @@ func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings 
 }
 
 // DeleteTaskHub ends and deletes everything in a task hub. It returns when the cluster has begun. Until
-// it is done, Settings.Deleted of the [TaskHub] is set, and clients can start nothing there. The error is [ErrNotFound] if
-// the task hub has no data and no settings.
+// it is done, Settings.Deleted of the [TaskHub] is set, and clients can start nothing there. An empty one is no error.
 func (c *Client) DeleteTaskHub(ctx context.Context, name history.TaskHub) error {
 	_, err := Do(ctx, c, api.DeleteTaskHub, api.TaskHubName{TaskHub: name})
 	return err

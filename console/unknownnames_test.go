@@ -24,7 +24,6 @@ func TestNothingWorksOnANameThatDoesNotExist(t *testing.T) {
 			"withdraw":         c.WithdrawRelease(ctx, "v22"),
 			"readmit":          c.ReadmitRelease(ctx, "v22"),
 			"move runs":        c.MoveRuns(ctx, "v22"),
-			"delete a hub":     c.DeleteTaskHub(ctx, "shpo"),
 			"pause a schedule": c.Schedules().Pause(ctx, "x", ""),
 			"resume it":        c.Schedules().Resume(ctx, "x"),
 			"reset it":         c.Schedules().Reset(ctx, "x"),
@@ -47,6 +46,7 @@ func TestNothingWorksOnANameThatDoesNotExist(t *testing.T) {
 				s.t.Errorf("%s: %v", what, err)
 			}
 		}
+		s.must(c.DeleteTaskHub(ctx, "empty")) // every name is that of a task hub
 		s.expect(s.ask("act", s.dialog("action=withdraw", "")), http.StatusBadRequest, "release")
 		form := s.dialog("action=withdraw", "")
 		form.Set("release", "v22")

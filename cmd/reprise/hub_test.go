@@ -112,6 +112,7 @@ func TestHubCommands(t *testing.T) {
 		{"hub show a/b/\x01", cli.ExitUsage, "task hub"},
 		{"hub delete orders", cli.ExitRefused, "3 orchestrations that run, 4 that have ended, and all entities; nothing was changed, add --yes"},
 		{"hub delete orders --yes", cli.ExitOK, "Task hub orders is deleted."},
+		{"hub delete empty --yes", cli.ExitOK, "task hub empty has no orchestrations and no settings"},
 	} {
 		got := try(t, "", strings.Split(c.args, " ")...)
 		text := strings.Join(strings.Fields(got.stdout+got.stderr), " ")

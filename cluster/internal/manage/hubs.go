@@ -207,16 +207,6 @@ func (hs *Hubs) ForgetDeletedHubs(ctx context.Context) {
 	}
 }
 
-// isUnknown reports whether a valid name is surely that of no task hub, and so probably mistyped.
-func (hs *Hubs) isUnknown(ctx context.Context, hub history.TaskHub) bool {
-	if checkHubOfWorkers(hub) != nil || hs.admin.fetchNewestLayout(ctx) != nil {
-		return false
-	}
-	l := hs.layouts.Current()
-	_, own := l.Hubs[hub]
-	return !own && !l.Canaries[hub].IsSet() && len(l.Withdrawn[hub]) == 0 && hs.isEmpty(ctx, hub)
-}
-
 // isEmpty reports whether nothing is left in a task hub. After an upgrade, it is not known for a while.
 func (hs *Hubs) isEmpty(ctx context.Context, hub history.TaskHub) bool {
 	ctx, cancel := context.WithTimeout(ctx, admission.Patience)

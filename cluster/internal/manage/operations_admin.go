@@ -39,9 +39,6 @@ func (m *Rooms) bindHubs(h api.Handlers) {
 		return m.Hubs.previewChange(ctx, r)
 	})
 	bindChange(h, api.DeleteTaskHub, func(ctx context.Context, _ api.Call, r api.TaskHubName) error {
-		if m.Hubs.isUnknown(ctx, r.TaskHub) {
-			return notFound("no such task hub: %q has no data and no settings", r.TaskHub)
-		}
 		return m.Hubs.DeleteTaskHub(ctx, r.TaskHub)
 	})
 }

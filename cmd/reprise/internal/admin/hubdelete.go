@@ -35,6 +35,9 @@ for entities, or are scheduled, do not run any more.`,
 		if err != nil {
 			return err
 		}
+		if !hub.Own && hub.Open+hub.Ended+hub.Bytes == 0 { // no error, so that a script can clean up twice
+			p.Note("task hub %s has no orchestrations and no settings; if you meant another one, see \"reprise hub list\"", hub.Name)
+		}
 		if err := consent.Ask(ctx, p, "delete task hub %s, with %d orchestrations that run, %d that have ended, and all entities", hub.Name, hub.Open, hub.Ended); err != nil {
 			return err
 		}
