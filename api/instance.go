@@ -70,6 +70,8 @@ type Instance struct {
 	// replaced.
 	Ancestors    []history.InstanceID `msgpack:",omitempty"`
 	FirstCreated time.Time            `msgpack:",omitempty"`
+	// ForkOf is the instance from which this one was forked.
+	ForkOf history.InstanceID `msgpack:",omitempty"`
 	// Earlier are the executions before this one whose histories are kept, oldest first. Lists leave them out.
 	Earlier []history.EarlierExecution `msgpack:",omitempty"`
 	// Deadline is when the orchestration is canceled if it has not ended. Zero: never.

@@ -35,6 +35,8 @@ type RunStatus struct {
 
 	// HistoryEvents is the number of events in the history of the current execution.
 	HistoryEvents int64 `json:"historyEvents"`
+	// ForkOf is the orchestration from which this one was forked; empty if it is no fork.
+	ForkOf history.InstanceID `json:"forkOf,omitempty"`
 	// Earlier are the executions before the current one whose histories are kept, oldest first. The status of one of them
 	// has the same list.
 	Earlier []history.EarlierExecution `json:"earlier,omitempty"`
@@ -76,7 +78,7 @@ func (in *Instance) RunStatus() RunStatus {
 		ID: in.Ref.ID, Execution: in.Execution, Name: in.Name, Version: in.Version, Status: in.Status,
 		Created: in.Created.UTC(), Updated: in.Updated.UTC(), Completed: in.Completed.UTC(), ScheduledStart: in.ScheduledStart.UTC(),
 		Input: in.Input, Output: in.Output, CustomStatus: in.CustomStatus, Failure: in.Failure, Tags: in.Tags,
-		HistoryEvents: in.HistoryEvents, Earlier: in.Earlier, Causes: in.Causes, Waiting: in.Waiting, Untaken: in.Untaken,
+		HistoryEvents: in.HistoryEvents, ForkOf: in.ForkOf, Earlier: in.Earlier, Causes: in.Causes, Waiting: in.Waiting, Untaken: in.Untaken,
 		ToCheck: in.ToCheck, KeptForCheck: in.KeptForCheck, Release: in.Release, OtherReleases: in.OtherReleases,
 		Parked: in.Parked, Deadline: in.Deadline.UTC(), CancelRequested: in.CancelRequested.UTC(), CancelReason: in.CancelReason,
 		Suspended: in.Suspended.UTC(), SuspendReason: in.SuspendReason, OnWorker: in.OnWorker, Workers: in.Workers,

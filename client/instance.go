@@ -43,7 +43,7 @@ func detailFromWire(m *reprisev1.GetInstanceDetailResponse) Instance {
 	in.HistoryEvents, in.Waiting, in.Parked = m.GetHistoryEvents(), m.GetWaiting(), m.GetParked()
 	in.Causes, in.Untaken = wire.Causes(m.GetCauses()), wire.Untaken(m.GetUntaken())
 	in.ToCheck, in.KeptForCheck = wire.StepsToCheck(m.GetToCheck()), m.GetKeptForCheck()
-	in.Release, in.OtherReleases = m.GetRelease(), m.GetOtherReleases()
+	in.Release, in.OtherReleases, in.ForkOf = m.GetRelease(), m.GetOtherReleases(), history.InstanceID(m.GetForkOf())
 	in.OnWorker, in.Workers = m.GetOnWorker(), m.GetWorkers()
 	for _, e := range m.GetEarlier() {
 		in.Earlier = append(in.Earlier, history.EarlierExecution{

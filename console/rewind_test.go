@@ -5,7 +5,11 @@ package console_test
 import (
 	"net/http"
 	"regexp"
+	"sync/atomic"
 	"testing"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 var flagName = regexp.MustCompile(`\s--[a-z-]+`)
@@ -65,5 +69,18 @@ func TestRestartAndForkHaveTheDialogOfARewind(t *testing.T) {
 		s.dialog("status=completed&action=rewind", `name="from"`)
 		s.expect(s.ask("act?hub=shop&id=a&action=rewind&from=1&from-last=x", nil), http.StatusBadRequest, "two points")
 		s.confirm(s.dialog("id=a&action=restart&undone=%2Brepeats", "Repeats are allowed"), "Failed")
+	})
+}
+
+func TestAForkNamesItsOriginal(t *testing.T) {
+	withPayouts(t, func(s *site, _ *atomic.Int32) {
+		for _, ids := range [][2]history.InstanceID{{"a", "copy"}, {"copy", "copy-of-copy"}} {
+			_, err := s.client.ForkWith(s.t.Context(), ids[0], 3, client.ForkOptions{ID: ids[1], Undone: history.Undone("").AllowRepeats()})
+			s.must(err)
+			_, err = s.client.Wait(s.t.Context(), ids[1])
+			s.must(err)
+			s.expect(s.ask("instance?hub=shop&id="+string(ids[1]), nil), http.StatusOK, `Fork of <a href="./instance?hub=shop&id=`+string(ids[0])+`">`)
+		}
+		s.lacks(payout, "Fork of")
 	})
 }

@@ -174,6 +174,7 @@ func stored() map[string][2][]byte {
 		"unread-kept": {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{keepsUnread: true}}).Encode()},
 		"unread-wait": {waitKey(anAddress, &Record{Created: at(1)}, unreadWait), rows.EmptyValue},
 		"ancestors":   {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Ancestors: []history.InstanceID{"top", "middle"}, FirstCreated: at(1)}}).Encode()},
+		"fork-of":     {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{ForkOf: "original"}}).Encode()},
 		"unread-set":  {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{unreadEvents: history.Unseen{0x0f, 0x05}}}).Encode()},
 		"loss":        {append(receiptsOfDay(7, dayOf(at(2))), receiptName(anAddress, lossName("ff", EventSum(history.Secret("secret"), anAddress, "Paid", []byte("42"))))...), (&Receipt{Sent: at(2), Answer: Answer{Code: 1}, lost: 2}).encode()},
 		"generations": {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Generation: 3}}).Encode()},

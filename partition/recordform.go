@@ -226,4 +226,6 @@ func (r *Record) fields(c *pack.Codec) {
 	c.NeededIf(len(r.namedSince) > 0)
 	c.Time(&r.parkedSince)
 	c.NeededIf(!r.parkedSince.IsZero())
+	pack.Text(c, &r.ForkOf)
+	c.NeededIf(r.ForkOf != "")
 }

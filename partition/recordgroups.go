@@ -167,6 +167,8 @@ type Lineage struct {
 	// replaced; see ancestors.go.
 	Ancestors    []history.InstanceID
 	FirstCreated time.Time
+	// ForkOf is the instance from which this one was forked. It stays when the run continues as new.
+	ForkOf history.InstanceID
 }
 
 // Rules says which rules apply to the history, and what the code that runs it can do.

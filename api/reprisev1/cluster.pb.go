@@ -1262,7 +1262,9 @@ type GetInstanceDetailResponse struct {
 	// other_releases have run earlier turns, or attempts of activities.
 	OtherReleases []string `protobuf:"bytes,16,rep,name=other_releases,json=otherReleases,proto3" json:"other_releases,omitempty"`
 	// kept_for_check is set if it has ended, and retention leaves it because of its steps to check.
-	KeptForCheck  bool `protobuf:"varint,17,opt,name=kept_for_check,json=keptForCheck,proto3" json:"kept_for_check,omitempty"`
+	KeptForCheck bool `protobuf:"varint,17,opt,name=kept_for_check,json=keptForCheck,proto3" json:"kept_for_check,omitempty"`
+	// fork_of is the instance from which this one was forked.
+	ForkOf        string `protobuf:"bytes,18,opt,name=fork_of,json=forkOf,proto3" json:"fork_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1414,6 +1416,13 @@ func (x *GetInstanceDetailResponse) GetKeptForCheck() bool {
 		return x.KeptForCheck
 	}
 	return false
+}
+
+func (x *GetInstanceDetailResponse) GetForkOf() string {
+	if x != nil {
+		return x.ForkOf
+	}
+	return ""
 }
 
 // EarlierExecution has continued as new, or was replaced.
@@ -1751,7 +1760,7 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\x18GetInstanceDetailRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x1a\n" +
-	"\bpayloads\x18\x02 \x01(\bR\bpayloads\"\xe4\x05\n" +
+	"\bpayloads\x18\x02 \x01(\bR\bpayloads\"\xfd\x05\n" +
 	"\x19GetInstanceDetailResponse\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12@\n" +
 	"\x05state\x18\x02 \x01(\v2*.reprise.durabletask.v1.OrchestrationStateR\x05state\x12%\n" +
@@ -1772,7 +1781,8 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\bto_check\x18\x0e \x03(\v2\x17.reprise.v1.StepToCheckR\atoCheck\x12\x18\n" +
 	"\arelease\x18\x0f \x01(\tR\arelease\x12%\n" +
 	"\x0eother_releases\x18\x10 \x03(\tR\rotherReleases\x12$\n" +
-	"\x0ekept_for_check\x18\x11 \x01(\bR\fkeptForCheck\"\xdb\x02\n" +
+	"\x0ekept_for_check\x18\x11 \x01(\bR\fkeptForCheck\x12\x17\n" +
+	"\afork_of\x18\x12 \x01(\tR\x06forkOf\"\xdb\x02\n" +
 	"\x10EarlierExecution\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x120\n" +

@@ -500,6 +500,7 @@ components:
         lastUpdatedTime: {type: string, format: date-time}
         historyEvents: {type: array, items: {$ref: "#/components/schemas/Event"}}
         tags: {type: object, additionalProperties: {type: string}, description: Only in the answer of a search.}
+        forkOf: {type: string, description: The instance from which this one was forked.}
         release: {type: string, description: The named release of your code that ran the orchestrator last.}
         otherReleases: {type: array, items: {type: string}, description: "Those that have run its activities, its children or earlier turns."}
         toCheck:

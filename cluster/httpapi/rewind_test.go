@@ -3,8 +3,10 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"errors"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/reprise-run/reprise/api"
@@ -19,5 +21,11 @@ func TestNoDecisionIsIgnored(t *testing.T) {
 		if !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("%s: %v", rest, err)
 		}
+	}
+}
+
+func TestAForkNamesItsOriginal(t *testing.T) {
+	if text, err := json.Marshal(statusOf(api.Instance{ForkOf: "a"}, false)); err != nil || !strings.Contains(string(text), `"forkOf":"a"`) {
+		t.Errorf("%s, %v", text, err)
 	}
 }

@@ -38,6 +38,7 @@ type instanceStatus struct {
 	History       []*event              `json:"historyEvents,omitzero"`
 	Untaken       []history.Untaken     `json:"untaken,omitempty"`
 	ToCheck       []history.StepToCheck `json:"toCheck,omitempty"`
+	ForkOf        history.InstanceID    `json:"forkOf,omitempty"`
 	Release       string                `json:"release,omitempty"`
 	OtherReleases []string              `json:"otherReleases,omitempty"`
 	Tags          map[string]string     `json:"tags,omitempty"` // only in a search
@@ -47,7 +48,7 @@ func statusOf(in api.Instance, showInput bool) instanceStatus {
 	s := instanceStatus{
 		Name: in.Name, ID: in.Ref.ID, Status: in.Status.String(), CustomStatus: eventjson.Payload(in.CustomStatus), Output: eventjson.Payload(in.Output),
 		Created: in.Created.UTC().Format(time.RFC3339), Updated: in.Updated.UTC().Format(time.RFC3339), Untaken: in.Untaken, ToCheck: in.ToCheck,
-		Release: in.Release, OtherReleases: in.OtherReleases,
+		Release: in.Release, OtherReleases: in.OtherReleases, ForkOf: in.ForkOf,
 	}
 	if showInput {
 		s.Input = eventjson.Payload(in.Input)

@@ -66,7 +66,7 @@ func stateToWire(in api.Instance, payloads bool) *durabletask.OrchestrationState
 func detailToWire(in api.Instance, payloads bool) *reprisev1.GetInstanceDetailResponse {
 	m := &reprisev1.GetInstanceDetailResponse{
 		Exists: true, State: stateToWire(in, payloads), HistoryEvents: in.HistoryEvents,
-		Release: in.Release, OtherReleases: in.OtherReleases, KeptForCheck: in.KeptForCheck,
+		Release: in.Release, OtherReleases: in.OtherReleases, KeptForCheck: in.KeptForCheck, ForkOf: string(in.ForkOf),
 		Waiting: in.Waiting, Causes: wire.FromCauses(in.Causes), Untaken: wire.FromUntaken(in.Untaken), ToCheck: wire.FromStepsToCheck(in.ToCheck),
 		Parked: in.Parked, Deadline: wire.FromTime(in.Deadline), OnWorker: in.OnWorker, Workers: in.Workers,
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -56,6 +57,9 @@ func (ep *episodes) fork(in *loadedInstance, r *forkCommand) error {
 	ep.instances.create(in, joinSchedule(r.Scheduled, in.ref.ID, r.fork.Started(r.Execution, ep.now)))
 	if p := in.record.Place; p != nil {
 		p.Age = r.QueueAge
+	}
+	if ep.cfg.formatLevel() >= history.RerunLevel {
+		in.record.ForkOf = r.Of
 	}
 	for _, release := range r.Releases {
 		in.record.Releases.TouchedBy(release)

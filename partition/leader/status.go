@@ -162,7 +162,7 @@ func describe(ref api.InstanceRef, rec *partition.Record) api.Instance {
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, SuspendsChildren: rec.SuspendsChildren,
-		Ancestors: rec.Ancestors, FirstCreated: rec.FirstCreated, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, Begun: rec.Status != history.Pending,
+		Ancestors: rec.Ancestors, FirstCreated: rec.FirstCreated, ForkOf: rec.ForkOf, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, Begun: rec.Status != history.Pending,
 		ToCheck: rec.ToCheck(), KeptForCheck: rec.KeptForCheck(), Edition: rec.Edition, Release: rec.Releases.Last, OtherReleases: rec.Releases.Others,
 	}
 }

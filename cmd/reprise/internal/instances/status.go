@@ -73,6 +73,7 @@ type InstanceJSON struct {
 	ScheduledStartTime time.Time             `json:"scheduledStartTime,omitzero"`
 	Tags               map[string]string     `json:"tags,omitempty"`
 	ParentInstanceID   string                `json:"parentInstanceId,omitempty"`
+	ForkOf             history.InstanceID    `json:"forkOf,omitempty"`
 	HistoryEvents      int64                 `json:"historyEvents"`
 	Waiting            []string              `json:"waiting,omitempty"`
 	Causes             []history.Cause       `json:"causes,omitempty"`
@@ -113,7 +114,7 @@ func statusJSON(in client.Instance) InstanceJSON {
 		CompletedTime: in.Completed, ScheduledStartTime: in.ScheduledStart,
 		Tags: in.Tags, ParentInstanceID: string(in.Parent), HistoryEvents: in.HistoryEvents, Waiting: in.Waiting, Causes: in.Causes, Untaken: in.Untaken, ToCheck: in.ToCheck, Parked: in.Parked,
 		Deadline: in.Deadline, OnWorker: in.OnWorker, Workers: in.Workers, EarlierExecutions: in.Earlier,
-		Release: in.Release, OtherReleases: in.OtherReleases,
+		Release: in.Release, OtherReleases: in.OtherReleases, ForkOf: in.ForkOf,
 	}
 	if !in.CancelRequested.IsZero() {
 		out.CancelRequest = &cancelJSON{in.CancelRequested, in.CancelReason}
@@ -142,6 +143,9 @@ func printStatus(p *cli.Program, in client.Instance, streams ...eventjson.Stream
 	}
 	if in.Parent != "" {
 		row("Parent", "%s", in.Parent)
+	}
+	if in.ForkOf != "" {
+		row("Fork of", "%s", in.ForkOf)
 	}
 	row("Status", "%v", in.Status)
 	switch {
