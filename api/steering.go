@@ -8,7 +8,7 @@ import (
 )
 
 // The operations that change the course of one orchestration. Each returns when its change is committed.
-// [PreviewChange] and [PreviewFork] are their dry runs.
+// [PreviewChange] is their dry run.
 var (
 	Cancel = declare[ReasonParams, None](Operation{
 		Name: "Cancel", Need: Operator, Effect: Changes,
@@ -101,7 +101,7 @@ type RestartParams struct {
 	RandomID bool `json:"randomId,omitempty"`
 }
 
-// ForkParams is the request of [Fork] and [PreviewFork].
+// ForkParams is the request of [Fork].
 type ForkParams struct {
 	// ID is that of the original, which stays as it is.
 	ID history.InstanceID `json:"instanceId"`

@@ -20,17 +20,13 @@ type ForkOptions struct {
 	Guard *history.Guard
 }
 
-func (o ForkOptions) params(id history.InstanceID, event int) api.ForkParams {
-	return api.ForkParams{ID: id, Event: int64(event), NewID: o.ID, Undone: o.Undone, Guard: o.Guard}
-}
-
 // ForkWith starts a new orchestration that begins with the history of another one, up to the event with the
 // given position, and runs on from there with the present code. [Client.History] says which position an
 // event has. It returns when that is committed.
 //
 // The effects are real: activities, timers and sub-orchestrations for which the other orchestration waited
 // there start again. The fork is refused if it may repeat or undo a step of the other one, or if that has not ended. To
-// accept that, set [ForkOptions].Undone to history.Undone("").AllowRepeats(). [Client.PreviewFork] shows the plan, and
+// accept that, set [ForkOptions].Undone to history.Undone("").AllowRepeats(). [Client.Preview] shows the plan, and
 // needs only the role read. The other orchestration stays as it is.
 //
 // A fork begins between two steps of the code. If the event is within a step, the fork begins before that,
@@ -51,5 +47,5 @@ func (o ForkOptions) params(id history.InstanceID, event int) api.ForkParams {
 //   - A rewind of the fork goes back no further than to where the fork began.
 //   - Only the current execution can be forked, and the copied history can have at most 32 MiB as stored.
 func (c *Client) ForkWith(ctx context.Context, id history.InstanceID, event int, o ForkOptions) (Forked, error) {
-	return Do(ctx, c, api.Fork, o.params(id, event))
+	return Do(ctx, c, api.Fork, api.ForkParams{ID: id, Event: int64(event), NewID: o.ID, Undone: o.Undone, Guard: o.Guard})
 }

@@ -23,15 +23,6 @@ func (c *Client) Preview(ctx context.Context, id history.InstanceID, change Chan
 	return Do(ctx, c, api.PreviewChange, api.PreviewParams{ID: id, Change: change})
 }
 
-// PreviewFork is like [Client.Preview] for [Client.ForkWith].
-func (c *Client) PreviewFork(ctx context.Context, id history.InstanceID, event int, o ForkOptions) (history.Preview, error) {
-	change, err := o.params(id, event).Change()
-	if err != nil {
-		return history.Preview{}, err
-	}
-	return Do(ctx, c, api.PreviewChange, api.PreviewParams{ID: id, Change: change, NewID: o.ID})
-}
-
 // PreviewRetry is like [Client.Preview] for [Client.RetryNow].
 func (c *Client) PreviewRetry(ctx context.Context, id history.InstanceID, task int32) (history.Preview, error) {
 	return Do(ctx, c, api.PreviewRetry, api.TaskParams{ID: id, Task: &task})

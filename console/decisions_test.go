@@ -124,6 +124,6 @@ func TestRewindAChildAlone(t *testing.T) {
 		if to := s.clickOn(payout, "Rewind…", "Open the run above"); !strings.Contains(to, "id=parent") {
 			t.Errorf("the link leads to %s", to)
 		}
-		s.dialog(s.clickOn(payout, "Rewind…", "Rewind it alone"), "even if a later step has replaced it")
+		s.dialog(s.clickOn(payout, "Rewind…", "Rewind it alone"), "If one has replaced it, the work is done twice")
 	})
 }

@@ -63,11 +63,5 @@ func (r planRow) Tone() string {
 
 // Shown returns one of the two inputs for people.
 func (r planRow) Shown(input history.Payload) string {
-	switch {
-	case len(input) == 0:
-		return rewindways.NoInputText(r.PlannedStep)
-	case r.Excerpt:
-		return "…" + payload(input) + "…"
-	}
-	return payload(input)
+	return rewindways.InputText(r.PlannedStep, input, payload)
 }

@@ -18,8 +18,8 @@ type rewindView struct {
 	Reasons []string // for the refusal of a job
 }
 
-// askPoint is the parameter with which a dialog first asks for the step.
-const askPoint = "ask-from"
+// With these parameters, a dialog first asks for the step, or for the reason.
+const askPoint, askReason = "ask-from", "ask-reason"
 
 // readRewind gives a change the choices in the URL, or lets the dialog ask for its point.
 func (p *plan) readRewind(v *visit, change *history.Change) {
@@ -30,6 +30,7 @@ func (p *plan) readRewind(v *visit, change *history.Change) {
 	if v.query.Has(askPoint) && !change.HasPoint() {
 		p.askForPoint(v)
 	}
+	p.Asks = p.Asks || v.query.Has(askReason) && change.Reason == ""
 }
 
 func (p *plan) askForPoint(v *visit) {
@@ -57,6 +58,10 @@ func (p *plan) showPlan(v *visit, change history.Change, found *history.Plan) {
 	p.Rewind.Table, p.Rewind.Decided = tableOf(v, found), v.decided(found.Unused)
 	for _, w := range rewindways.Ways(change, v.id(), found) {
 		p.offer(verb(change.Action)+" "+w.Name, v.withRewind(w.Change), w.Text)
+	}
+	redoes := slices.ContainsFunc(change.Guard.Decisions, func(d history.Decision) bool { return d.Choice == history.Redo })
+	if redoes && change.Action == history.Rewind && found.Has(history.ObjectionDecision) {
+		p.offer("Give another reason", v.With(askReason, "yes", "reason", ""), "A decision to redo a step counts once for each reason")
 	}
 	if choice := change.Undone.Choice(); choice != "" {
 		p.Verb, p.Danger = fmt.Sprintf("%s and %s undone steps", verb(change.Action), choice), true

@@ -121,3 +121,15 @@ func TestWhyOffersARewindForAWrongResult(t *testing.T) {
 		}
 	})
 }
+
+func TestARepeatedRedoAsksForAnotherReason(t *testing.T) {
+	withClaims(t, func(s *site, _ func(history.InstanceID)) {
+		const again = "action=rewind&id=claim-1&from=pay&redo=pay&redo=archive"
+		s.confirm(s.dialog(again, ""), "claim-1")
+		_, err := s.client.Wait(s.t.Context(), "claim-1")
+		s.must(err)
+		form := s.dialog(s.clickOn("act?hub=shop&"+again, "Give another reason"), `name="reason"`)
+		form.Set("reason", "wrong again")
+		s.dialog(form.Encode(), "Your decision for")
+	})
+}

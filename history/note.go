@@ -22,7 +22,7 @@ type Note struct {
 	// Strays is set on the outcome of a sub-orchestration. It is also set on the success of an activity
 	// whose earlier attempt may still run.
 	Strays []Stray
-	// InSaga is set on the start of a child if a saga has begun a step before.
+	// InSaga is set on the start of a child if a saga has begun a step before. Only release 0.6 reads it.
 	InSaga bool
 	// QueueAge is set on the failure of a child in a queue, and on the decision that retries it.
 	QueueAge QueueAge
@@ -133,9 +133,7 @@ type Note struct {
 	MoreLostKeys bool
 }
 
-// SagaAbove tells a child what [Note].InSaga could not say at its start. It is never recorded.
-//
-// A run with many children sends it to itself, too, and then tells those from this episode and decision on.
+// SagaAbove is how release 0.6 tells a child of a saga above it. It is never recorded, and this release ignores it.
 type SagaAbove struct {
 	Episode  int64
 	Decision int32

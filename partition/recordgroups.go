@@ -173,7 +173,7 @@ type Lineage struct {
 
 // Rules says which rules apply to the history, and what the code that runs it can do.
 type Rules struct {
-	// hasSaga is set once the history shows a saga, and BelowSaga for the descendants of such a run; see belowsaga.go.
+	// Only release 0.6 sets hasSaga, once the history shows a saga, and BelowSaga, for the descendants of such a run.
 	hasSaga, BelowSaga bool
 	// Edition is the number of the rules that the history records; 0: none. See oldrules.go.
 	Edition int

@@ -143,10 +143,6 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	if err := applyItems(s, a, r, &t); err != nil {
 		return Effects{}, err
 	}
-	told, err := noteSaga(s, a, r, t)
-	if err != nil {
-		return Effects{}, err
-	}
 	claiming := r.IsClaiming()
 	if claiming {
 		if err := newGuarded(s, a, r, t, nil).begin(); err != nil {
@@ -157,11 +153,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		}
 	}
 	if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
-		fx, err := applyContinued(s, a, r, t, end)
-		fx.Sent = append(told, fx.Sent...)
-		return fx, err
+		return applyContinued(s, a, r, t, end)
 	}
-	fx := Effects{Sent: told, since: t.beginOfWaits()}
+	fx := Effects{since: t.beginOfWaits()}
 	if err := restoreForRewind(s, a, t); err != nil {
 		return fx, err
 	}

@@ -95,7 +95,7 @@ func TestPreviewOfAForkAgreesWithTheFork(t *testing.T) {
 		c, ctx, forks, planned := w.Client(), t.Context(), int64(0), 0
 		for event := 1; event < 16; event++ {
 			for _, o := range []client.ForkOptions{{}, forkAs(""), {Undone: history.RedoUndone.AllowRepeats()}, {Undone: history.KeepUndone.AllowRepeats()}, forkAs("order")} {
-				p, err := c.PreviewFork(ctx, "order", event, o)
+				p, err := previewFork(ctx, c, "order", event, o)
 				_, refusal := c.ForkWith(ctx, "order", event, o)
 				if err != nil || (p.Refusal == "") != (refusal == nil) {
 					t.Fatalf("event %d, %+v: %+v, %v; the fork got %v", event, o, p, err, refusal)
@@ -112,7 +112,7 @@ func TestPreviewOfAForkAgreesWithTheFork(t *testing.T) {
 		if all, err := c.Count(ctx, client.Filter{}); err != nil || all != 1+forks || forks == 0 || planned == 0 {
 			t.Errorf("%d instances after %d forks, and %d plans with an undone step: %v", all, forks, planned, err)
 		}
-		if _, err := c.PreviewFork(ctx, "order", 1000, client.ForkOptions{}); !errors.Is(err, client.ErrInvalid) {
+		if _, err := previewFork(ctx, c, "order", 1000, client.ForkOptions{}); !errors.Is(err, client.ErrInvalid) {
 			t.Errorf("an event that does not exist: %v", err)
 		}
 	})

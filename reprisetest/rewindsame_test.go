@@ -17,7 +17,6 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
@@ -123,7 +122,7 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 				w.breaks()
 				w.refused(c.Rewind(ctx, "ship", ""), `a part of "order"`)
 				alone := decide(history.RunAgain, kioskChild.Name())
-				if err = c.RewindWith(ctx, "ship", alone); !plain {
+				if err = c.RewindWith(ctx, "ship", alone); !plain || name == "purged" || name == "continued" { // nobody can tell then
 					w.refused(err, "a saga above it")
 					alone.Undone = history.KeepUndone
 					err = c.RewindWith(ctx, "ship", alone)
@@ -305,46 +304,4 @@ func TestRewindOverlooksEncryptedTimes(t *testing.T) {
 			t.Errorf("got %q, want 5 effects; %v, %v", got, rewound, err)
 		}
 	})
-}
-
-func TestSagaReachesAllEarlyChildren(t *testing.T) {
-	dose.FullOnly(t, "it needs more children than one entry can tell")
-	const children = 1600
-	ship := func(i int) history.InstanceID {
-		return history.InstanceID(fmt.Sprintf("%0*d", history.MaxInstanceIDBytes, i))
-	}
-	for _, end := range []history.Status{history.Failed, history.Completed} {
-		t.Run(end.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				began := time.Now()
-				w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
-					if o.Now().Sub(began) > time.Minute {
-						return nil
-					}
-					s.OnFailure(o, "pay", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "pay", reprise.Local()); return err })
-					_, err := kioskDo.Call(o, "pay")
-					for i := range children {
-						kioskChild.Start(o, "ship", reprise.ChildID(ship(i)))
-					}
-					if err = errors.Join(err, o.Sleep(2*time.Minute), errors.New("nothing was shipped")); end == history.Failed {
-						return err
-					}
-					s.Compensate(o, &err)
-					return kioskOrder.ContinueAsNew(o, reprise.None{})
-				}, "ship")
-				c, ctx := w.Client(), t.Context()
-				_, err := client.Run(ctx, c, kioskOrder, reprise.None{}, client.WithID("order"))
-				w.ends("order", err, end, "pay -pay")
-				time.Sleep(time.Second) // of simulated time, until the messages have arrived
-				if end == history.Failed {
-					if _, err := c.Purge(ctx, "order"); err != nil {
-						t.Fatal(err)
-					}
-				}
-				for i := range children {
-					w.refused(c.RewindWith(ctx, ship(i), decide(history.RunAgain, kioskChild.Name())), "a saga above it")
-				}
-			})
-		})
-	}
 }

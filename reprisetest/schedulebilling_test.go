@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
@@ -167,7 +169,7 @@ func TestRepairsBillNoDayTwice(t *testing.T) {
 			in, err := b.c.Status(ctx, failed)
 			b.must(err)
 			event := int(in.HistoryEvents - 1)
-			if dry, err := b.c.PreviewFork(ctx, failed, event, client.ForkOptions{}); err != nil || !slices.Contains(dry.Plan.Objections, history.ObjectionRepeats) {
+			if dry, err := previewFork(ctx, b.c, failed, event, client.ForkOptions{}); err != nil || !slices.Contains(dry.Plan.Objections, history.ObjectionRepeats) {
 				t.Errorf("preview of a fork of a billed week: %+v, %v", dry, err)
 			}
 			if _, err := b.c.ForkWith(ctx, failed, event, client.ForkOptions{ID: "fork"}); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "restart this run if it uses the last result") {
@@ -246,4 +248,9 @@ func TestYearOfWeeklyBilling(t *testing.T) {
 		b.wantEachDayOnce(52, "v1", "v2", "v3", "v2")
 		b.wantStored(spared, false)
 	})
+}
+
+func previewFork(ctx context.Context, c *client.Client, id history.InstanceID, event int, o client.ForkOptions) (history.Preview, error) {
+	from := &history.Guard{From: strconv.Itoa(event), Pick: history.PickEvent}
+	return client.Do(ctx, c, api.PreviewChange, api.PreviewParams{ID: id, NewID: o.ID, Change: client.Change{Action: history.Fork, Undone: o.Undone, Guard: from}})
 }

@@ -74,13 +74,16 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	return nil
 }
 
-// onRelatives points to the run that has used the outcome of this one, and to the child whose failure has ended it.
+const maxRelatives = 3
+
+// onRelatives points to the run that has used the outcome of this one, and to the first children that have failed.
 func (a advisor) onRelatives(p *history.Plan) (all []Advice) {
 	if above := rewindways.Above(a.id, p); above != nil {
 		all = append(all, Advice{rewindways.AboveText(above), advisor{a.hub, above.Instance}.about("why")})
 	}
 	for _, s := range p.Steps {
-		if s.Instance == a.id && p.From != nil && s.Number == *p.From && s.Kind == history.StepChild && s.Reason != history.ReasonReplaced {
+		isPoint := p.From != nil && s.Number == *p.From && s.Kind == history.StepChild && s.Reason == history.ReasonStaysFailed
+		if s.Instance == a.id && (isPoint || s.Reason == history.ReasonRewound) && len(all) < maxRelatives {
 			text := fmt.Sprintf("See what its sub-orchestration %s needs, and whether that would fail again", s.Target)
 			all = append(all, Advice{text, advisor{a.hub, s.Target}.about("why")})
 		}
@@ -104,7 +107,7 @@ func (a advisor) onPlan(p history.Preview, repair string) []Advice {
 	if p.Plan.Point == history.PointTimeout && len(further) > 0 {
 		return further
 	}
-	return append([]Advice{{repair, a.about("rewind")}}, further...)
+	return append(further, Advice{repair, a.about("rewind")}) // an undo that has failed leaves an effect in force, so it comes first
 }
 
 func aboutUndone(steps []history.UndoneStep) []string {

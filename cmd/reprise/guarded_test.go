@@ -300,7 +300,8 @@ func TestAChildAloneIsGuardedAgainstItsParents(t *testing.T) {
 	s.says(cli.ExitOK, "purge passes1 --recursive=false")
 	s.says(cli.ExitRefused, "rewind passed", `a part of "passes1"`)
 	s.hasDone("")
-	s.says(cli.ExitOK, "rewind deep --run-again order", "Completed", "!names no step")
+	s.says(cli.ExitRefused, "rewind deep --run-again order", "a saga above it") // the top run has lost the history with its child
+	s.says(cli.ExitOK, "rewind deep --run-again order --undone keep", "Completed", "!names no step")
 	s.hasDone("card")
 }
 

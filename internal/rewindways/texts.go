@@ -57,12 +57,19 @@ func StepText(s history.PlannedStep, parked bool) string {
 	return s.PlanText()
 }
 
-// NoInputText stands for an empty input of a step whose inputs differ.
-func NoInputText(s history.PlannedStep) string {
-	if s.Excerpt && len(s.Input)+len(s.NewInput) == 0 {
+// InputText returns one of the two inputs of a step whose inputs differ. show makes text of a payload.
+func InputText(s history.PlannedStep, input history.Payload, show func(history.Payload) string) string {
+	switch {
+	case s.Excerpt && len(s.Input)+len(s.NewInput) == 0:
 		return "(encrypted, and too large to show)"
+	case len(input) == 0:
+		return "(none)"
+	case input.Encrypted():
+		return history.EncryptedText
+	case s.Excerpt:
+		return "…" + show(input) + "…"
 	}
-	return "(none)"
+	return show(input)
 }
 
 func fromText(s history.PlannedStep) string {
@@ -75,12 +82,12 @@ func fromText(s history.PlannedStep) string {
 	return fmt.Sprintf("If the failure of #%d, %q, has led to the error, go back to that step", s.Number, s.Name)
 }
 
-// ReleasedText says what else runs if a step is ignored. step is its name or its number.
-func ReleasedText(p *history.Plan, step string) string {
+// releasedText says what else runs if the steps with the name of this one are ignored.
+func releasedText(step history.PlannedStep, p *history.Plan) string {
 	var names stepnames.List
 	for _, s := range p.Steps {
 		if s.Awaits != nil && slices.ContainsFunc(p.Steps, func(o history.PlannedStep) bool {
-			return o.Instance == s.Instance && o.Number == *s.Awaits && isNamed(o, step)
+			return o.Instance == s.Instance && o.Number == *s.Awaits && o.Name == step.Name
 		}) {
 			names = names.With(s.Name)
 		}
@@ -89,20 +96,10 @@ func ReleasedText(p *history.Plan, step string) string {
 	if len(names) > 0 {
 		text += fmt.Sprintf(": %s", names)
 	}
-	if NamesReplies(p, step) {
+	if step.Kind == history.StepReply {
 		return text
 	}
 	return text + ". If it has replaced one of them, that work is done twice"
-}
-
-func isNamed(s history.PlannedStep, step string) bool {
-	return s.Name == step || fmt.Sprint(s.Number) == step
-}
-
-// NamesReplies reports whether a name or a number stands only for replies to updates.
-func NamesReplies(p *history.Plan, step string) bool {
-	named := slices.DeleteFunc(slices.Clone(p.Steps), func(s history.PlannedStep) bool { return !isNamed(s, step) })
-	return len(named) > 0 && !slices.ContainsFunc(named, func(s history.PlannedStep) bool { return s.Kind != history.StepReply })
 }
 
 // aloneText says when a child may be rewound in spite of [history.ObjectionParent].
@@ -126,9 +123,23 @@ var choiceNames = map[history.Choice]string{
 	history.Drop:        "Drop it",
 }
 
+// DecisionText is the text with which a decision is offered for the first step that it names.
+func DecisionText(d history.Decision, p *history.Plan) string {
+	for _, s := range p.Steps {
+		if s.Name == d.Step || fmt.Sprint(s.Number) == d.Step {
+			return decisionText(d.Choice, s, p)
+		}
+	}
+	return decisionText(d.Choice, history.PlannedStep{Name: d.Step}, p)
+}
+
 // decisionText says what a decision for a step of a plan does, and when to choose it.
 func decisionText(c history.Choice, s history.PlannedStep, p *history.Plan) string {
-	switch released := ReleasedText(p, s.Name); {
+	switch released := releasedText(s, p); {
+	case c == history.Redo && s.Kind == history.StepWait:
+		return fmt.Sprintf("Start the wait %q from zero. Choose this if it is for a duration. If the code computes it for a time that has passed, it may end at once", s.Name)
+	case c == history.KeepResult && s.Kind == history.StepWait:
+		return fmt.Sprintf("Keep the wait %q as it is. Choose this only if nobody needs its time to object to the new result", s.Name)
 	case c == history.KeepFailure && s.Reason == history.ReasonAtMostOnce:
 		return fmt.Sprintf("If %q has taken effect, keep its failure, so that only the other failed steps run again. The code gets its old error, so finish that part by hand", s.Name)
 	case c == history.KeepFailure:
@@ -141,7 +152,7 @@ func decisionText(c history.Choice, s history.PlannedStep, p *history.Plan) stri
 	case c == history.Redo:
 		return fmt.Sprintf("Run %q again, with a new idempotency key. Check first that its service acts again: one that goes by the order number does not", s.Name)
 	case c == history.Drop:
-		return fmt.Sprintf("Drop %q. Choose this if it has answered the old result, like an approval. Its sender must send it again", s.Name)
+		return fmt.Sprintf("Drop %q. Choose this if it has answered the old result, like an approval. Its sender must send it again, with another message ID", s.Name)
 	case c == history.Deliver && s.Kind == history.StepChild:
 		return fmt.Sprintf("Let %q keep its messages and expired waits. Choose this only if they hold whatever the new result is", s.Name)
 	case c == history.Deliver:

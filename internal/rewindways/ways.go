@@ -150,7 +150,7 @@ func Decisions(given history.Change, run history.InstanceID, p *history.Plan) (a
 	forMessage := slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonMessage })
 	for _, choice := range safestFirst {
 		for i, s := range p.Steps {
-			if forMessage && s.Reason != history.ReasonMessage && s.Reason != history.ReasonOvertaken {
+			if forMessage && s.Reason != history.ReasonMessage && s.Reason != history.ReasonOvertaken && s.Kind != history.StepWait {
 				continue
 			}
 			applies := slices.Contains(s.Choices, choice) || choice == history.KeepFailure && s.Reason == history.ReasonAtMostOnce

@@ -63,7 +63,8 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 	case *history.QueueMessage:
 		return dl.deliverQueueMessage(in, body, m)
 	case *history.SagaAbove:
-		return dl.deliverSagaAbove(in, sent, *body, m)
+		dl.discard(m)
+		return nil
 	case *history.SuspendedAbove:
 		return dl.deliverSuspension(in, sent, *body, m)
 	case *history.ExecutionSuspended:
@@ -118,7 +119,7 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 	if dl.keepsUnhandled() {
 		in.record.Ancestors = note.Ancestors
 	}
-	in.record.BelowSaga, in.record.Caller, m.Event.Extra = note.InSaga, note.Caller, seed
+	in.record.Caller, m.Event.Extra = note.Caller, seed
 	if note.Asked { // the answer of the owner follows on this lane
 		return dl.episodes.enqueue(in, m, &history.QueueMessage{Ticket: history.Ticket{Run: started.ExecutionID}, Age: note.QueueAge}, true)
 	}

@@ -172,11 +172,6 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	if err := partition.Adopt(&dl.state, in.addr, in.record, rewound.Start); err != nil {
 		return err
 	}
-	if note.InSaga && !in.record.BelowSaga {
-		if err := dl.tellChildren(partition.PutBelowSaga(&dl.state, in.addr, in.record)); err != nil {
-			return err
-		}
-	}
 	var problem error
 	if p := note.Point; p != nil && p.Execution != in.record.Execution {
 		problem = errors.New("it has continued as new or gone back since the plan was made")
@@ -217,30 +212,6 @@ func (dl *delivery) deliverRefusedPoint(in *loadedInstance, sent *partition.Outb
 		return nil
 	}
 	if err := dl.episodes.suspend(in, reason); err != nil {
-		return err
-	}
-	dl.discardRecorded(m)
-	return nil
-}
-
-// deliverSagaAbove lets a child remember that it cannot be rewound alone without a look at its parent.
-func (dl *delivery) deliverSagaAbove(in *loadedInstance, sent *partition.OutboxMessage, body history.SagaAbove, m *message) (err error) {
-	r, own := in.record, sent.From == sent.To
-	if r == nil || !own && (r.Parent == nil || r.Parent.Instance != sent.From || r.BelowSaga) {
-		dl.discard(m)
-		return nil
-	}
-	if in.fresh {
-		if err := dl.instances.store(in); err != nil {
-			return err
-		}
-	}
-	if own {
-		err = dl.tellChildren(partition.TellMoreChildren(&dl.state, in.addr, r, sent.FromExecution, body))
-	} else {
-		err = dl.tellChildren(partition.PutBelowSaga(&dl.state, in.addr, r))
-	}
-	if err != nil {
 		return err
 	}
 	dl.discardRecorded(m)

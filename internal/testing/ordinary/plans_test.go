@@ -71,7 +71,7 @@ func TestWhyLeadsToTheChildWhoseCleanupFailed(t *testing.T) {
 		for of, want := range map[id]string{"a": "[reprise why b]", "b": "[reprise rewind b --run-again part]"} {
 			advice := get(c.Why(t.Context(), of))(t).Advice
 			i := slices.IndexFunc(advice, func(a why.Advice) bool {
-				return slices.Contains(a.Command, "rewind") || slices.Equal(a.Command, []string{"reprise", "why", "b"})
+				return slices.Contains(a.Command, "rewind") && !slices.Contains(a.Command, "--with-parents") || slices.Equal(a.Command, []string{"reprise", "why", "b"})
 			})
 			expect(t, "the first way for "+string(of), advice[max(i, 0)].Command, want)
 		}

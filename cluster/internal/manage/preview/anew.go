@@ -60,6 +60,7 @@ func (t *rewoundTree) checkShared(ctx context.Context, f api.Forecast) (err erro
 	mayUndo := f.Rewind.InSaga
 	if !mayUndo && t.out.Refusal == "" {
 		mayUndo, err = t.from.HasSaga(ctx, f.Instance.Ref)
+		mayUndo = mayUndo || t.from.sagaAbove(ctx, f.Instance)
 	}
 	if mayUndo {
 		t.refuse(fmt.Sprintf("either run could undo a step that both share: %s; %s", stepnames.List(f.Rewind.Shared), history.RepeatsAdvice), history.ObjectionRepeats)

@@ -2,7 +2,6 @@ package preview
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
@@ -39,31 +38,11 @@ func ofDecisions(f api.Forecast, g *history.Guard) history.Preview {
 	return history.Preview{Consequences: s, Plan: f.Rewind.Plan}
 }
 
-// choiceEffects have a %s for the step.
-var choiceEffects = map[history.Choice]string{
-	history.RunAgain:    "%s runs again, even if a later step has replaced it.",
-	history.KeepFailure: "%s does not run again. The code gets its old failure.",
-	history.KeepResult:  "%s keeps its old result if it has one, even if the code asks with another input.",
-	history.Ignore:      "The run goes on whatever becomes of %s. That step acts a second time if its input changes.",
-	history.Redo:        "%s runs again with a new idempotency key, although it has succeeded.",
-	history.Deliver:     "The code gets %s again, although that may have answered the old result.",
-	history.Drop:        "The code does not get %s again. If it needs that message, send it once more, but not with its old message ID.",
-}
-
+// ofGuard repeats for each decision what it does, and when it is right.
 func (s *consequences) ofGuard(g *history.Guard, p *history.Plan) {
 	for _, d := range g.With().Decisions {
 		if p != nil && !slices.Contains(p.Unused, d) {
-			step := strconv.Quote(d.Step)
-			if d.HasNumber() {
-				step = "#" + d.Step
-			}
-			effect := choiceEffects[d.Choice]
-			if rewindways.NamesReplies(p, d.Step) {
-				effect = "The run goes on whatever the code replies to %s. Its caller does not hear of that."
-			}
-			if s.add(effect, step); d.Choice == history.Ignore {
-				s.add("%s.", rewindways.ReleasedText(p, d.Step))
-			}
+			s.add("Your decision for %q: %s.", d.Step, rewindways.DecisionText(d, p))
 		}
 	}
 }

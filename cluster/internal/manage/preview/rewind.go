@@ -144,10 +144,10 @@ type rewoundTree struct {
 	read      int                    // of sum.Children
 	lastPoint int                    // so many of them must be read, because the last one has a point
 	// These count children by what happens to them.
-	running, purged, refused, reopened int
-	firstRefusal                       string
-	unread                             string // the first reason why the plan of a restart or a fork lacks steps
-	takenID                            string // see chosenids.go
+	purged, refused, reopened int
+	firstRefusal              string
+	unread                    string // the first reason why the plan of a restart or a fork lacks steps
+	takenID                   string // see chosenids.go
 	// repeats counts the objections that the permission to repeat work would overrule, if the refusal begins with one.
 	repeats int
 }
@@ -207,7 +207,7 @@ func (t *rewoundTree) addRoot(ctx context.Context, found *api.RewindFindings, f 
 		t.refuse(displaced, history.ObjectionDisplaced)
 	}
 	if t.action == history.Rewind {
-		t.guardAlone(f.Instance)
+		t.guardAlone(ctx, f.Instance)
 	} else if displaced == "" && f.Rewind.Plan == nil {
 		t.addUnplanned(f)
 	}
@@ -262,15 +262,14 @@ func (t *rewoundTree) askSchedule(ctx context.Context, in api.Instance) (err err
 // guardAlone refuses the rewind of a child whose parent has got its outcome, until the operator decides for it. Its own
 // guard cannot see what the runs above have done since. The plan then has the child as a step of its parent; see
 // rewindways.Above.
-func (t *rewoundTree) guardAlone(in api.Instance) {
+func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) {
 	if in.Parent == nil || in.Parent.Instance.IsEntity() || !in.Status.Ended() {
 		return
 	}
 	parent := in.Parent.Instance
 	if t.guard.Has(history.RunAgain, in.Name) {
 		t.plan.Unused = slices.DeleteFunc(t.plan.Unused, func(d history.Decision) bool { return d.Choice == history.RunAgain && d.Step == in.Name })
-		belowSaga := func(in api.Instance) bool { return in.BelowSaga } // a run stands in for children that it could not tell
-		if slices.ContainsFunc(t.line, belowSaga) && t.choice.Choice() != history.KeepUndone {
+		if t.choice.Choice() != history.KeepUndone && t.from.sagaAbove(ctx, in) {
 			t.out.Undone = []history.UndoneStep{{Instance: parent, Step: history.UnknownSteps}}
 			t.refuse(fmt.Sprintf("it is a part of %q, and a saga above it may have undone steps, or still may; "+
 				"check that their effects are in force; then use --undone keep", parent), history.ObjectionUndone)
@@ -343,10 +342,8 @@ func (t *rewoundTree) addChild(ctx context.Context, req api.ForecastRequest) err
 	case req.Child.WasKeptOutBy(f.Instance.Parent):
 		t.plan.correct(id, history.FateKeep, history.ReasonAdopted)
 	case f.Instance.Status.Ended():
-		t.sum.Results++
 		t.plan.correct(id, history.FateKeep, history.ReasonResultKept)
 	default:
-		t.running++
 		t.plan.correct(id, history.FateKeep, history.ReasonAwaited)
 	}
 	return nil
@@ -402,9 +399,7 @@ func (t *rewoundTree) addRewound(f api.Forecast, conditional bool) {
 		t.missed = append(t.missed, f.Instance.Ref.ID)
 	}
 	sum.Activities += one.Activities
-	sum.Unclear += one.Unclear
 	sum.Calls += one.Calls
-	sum.Results += one.Results
 	t.out.KeptFailed = append(t.out.KeptFailed, rewindways.KeptFailed(one.Plan)...)
 	sum.Unrepeatable = stepnames.List(sum.Unrepeatable).With(one.Unrepeatable...)
 	for _, r := range one.Reruns[:min(len(one.Reruns), history.MaxReruns-len(sum.Reruns))] {

@@ -1,7 +1,6 @@
 package preview
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/reprise-run/reprise/api"
@@ -48,9 +47,7 @@ func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 && !redoes && t.plan.Point != history.PointChosen {
 		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
 	}
-	if t.plan.MoreSteps > 0 { // otherwise the plan says it all
-		t.countSteps(&s)
-	}
+	s.addIf(t.plan.MoreSteps > 0, "The plan does not list all steps. Activities that run again: %d.", sum.Activities)
 	s.count(t.purged,
 		"1 sub-orchestration no longer exists, and starts from the beginning. All its activities run again; they are not listed.",
 		"%d sub-orchestrations no longer exist, and start from the beginning. All their activities run again; they are not listed.")
@@ -64,19 +61,6 @@ func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 		s.ifChild(root, "Its parent %q does not get the new result, unless the parent is rewound.")
 	}
 	return s
-}
-
-func (t *rewoundTree) countSteps(s *consequences) {
-	sum := t.sum
-	s.count(sum.Activities, "1 activity runs again.", "%d activities run again.")
-	s.count(sum.Unclear, "1 activity may have had its effect already.", "%d activities may have had their effect already.")
-	if slices.ContainsFunc(sum.Reruns, func(r history.Rerun) bool { return r.Conditional }) {
-		s.add("What began after the first failure runs again only if the code calls it again.")
-	}
-	s.count(sum.Calls, "1 call of an entity has no result, and is sent again.", "%d calls of entities have no result, and are sent again.")
-	s.count(sum.Results, "1 result is kept.", "%d results are kept.")
-	s.count(len(t.out.Reached), "1 sub-orchestration is rewound, too.", "%d sub-orchestrations are rewound, too.")
-	s.count(t.running, "1 sub-orchestration has not ended, and is awaited again.", "%d sub-orchestrations have not ended, and are awaited again.")
 }
 
 const repeatsAllowed = "Repeats are allowed, so a step that has had its effect may have it again."

@@ -65,16 +65,7 @@ func equalRows(plan *history.Plan, first int) (n int) {
 
 // inputText shows all that a plan has of an input, because the difference may be at its end.
 func inputText(s history.PlannedStep, input history.Payload, target history.InstanceID) string {
-	text := string(input)
-	switch {
-	case len(input) == 0:
-		text = rewindways.NoInputText(s)
-	case input.Encrypted():
-		text = history.EncryptedText
-	case s.Excerpt:
-		text = "…" + text + "…"
-	}
-	return text + cli.Suffix(" → ", string(target))
+	return rewindways.InputText(s, input, func(p history.Payload) string { return string(p) }) + cli.Suffix(" → ", string(target))
 }
 
 // waysText lists the ways from a change whose plan is p. command makes a line of their flags. id is empty for a job.
