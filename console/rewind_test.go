@@ -75,7 +75,7 @@ func TestRestartAndForkHaveTheDialogOfARewind(t *testing.T) {
 func TestAForkNamesItsOriginal(t *testing.T) {
 	withPayouts(t, func(s *site, _ *atomic.Int32) {
 		for _, ids := range [][2]history.InstanceID{{"a", "copy"}, {"copy", "copy-of-copy"}} {
-			_, err := s.client.ForkWith(s.t.Context(), ids[0], 3, client.ForkOptions{ID: ids[1], Undone: history.Undone("").AllowRepeats()})
+			_, err := s.client.ForkWith(s.t.Context(), ids[0], 0, client.ForkOptions{ID: ids[1], Guard: &history.Guard{From: "price"}, Undone: history.Undone("").AllowRepeats()})
 			s.must(err)
 			_, err = s.client.Wait(s.t.Context(), ids[1])
 			s.must(err)
