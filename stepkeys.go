@@ -2,6 +2,7 @@ package reprise
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/internalapi"
@@ -15,11 +16,11 @@ func decodeForKey(from Sender, decision history.Body, in reflect.Type) {
 }
 
 func init() {
-	internalapi.NewKey = func(orchestration any, request []byte) string {
+	internalapi.NewKey = func(orchestration any, request []byte) (string, func()) {
 		o := orchestration.(*Orchestration)
 		if key, ok := o.h.Keys().NewKey(request, comparerOf(o, reflect.TypeFor[Raw]())); ok {
-			return uuid(key[:], 8)
+			return uuid(slices.Clone(key[:]), 8), func() { o.h.Keys().RepeatKey(key) }
 		}
-		return o.NewID()
+		return o.NewID(), nil
 	}
 }

@@ -139,6 +139,8 @@ type call struct {
 	url      *url.URL
 	deadline time.Time
 	whole    internalapi.CompoundCall
+	// repeatKey tells a rewind that the next attempt belongs to this request. It may be nil.
+	repeatKey func()
 	// unanswered is true if an attempt may have reached the server, and got no response. Then mayHaveActed is, too.
 	unanswered, mayHaveActed bool
 	// serverFailed is true if an attempt got a status from 500 on.
@@ -148,7 +150,7 @@ type call struct {
 func (c *call) run() (Response, error) {
 	r := c.request
 	resp, err := c.exchange(exchange{
-		Method: r.Method, URL: c.url.String(), Header: r.withKey(c.o), Body: r.Body,
+		Method: r.Method, URL: c.url.String(), Header: c.withKey(), Body: r.Body,
 		TokenSource: r.TokenSource, NoRedirects: r.NoRedirects,
 	})
 	if err == nil && !r.Polling.Off && resp.Status == http.StatusAccepted && resp.Header.Get("Location") != "" {
@@ -191,6 +193,9 @@ func (c *call) exchange(x exchange) (Response, error) {
 			return resp, err
 		}
 		c.o.Now() // a rewind must know that the time which is left gets into the input of the next attempt
+		if c.repeatKey != nil {
+			c.repeatKey()
+		}
 	}
 }
 

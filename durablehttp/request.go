@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
@@ -170,13 +169,15 @@ func canonical(h http.Header) (http.Header, error) {
 }
 
 // withKey returns the headers of the first request, with an idempotency key if it needs one.
-func (r Request) withKey(o *reprise.Orchestration) http.Header {
+func (c *call) withKey() http.Header {
+	r := c.request
 	key, set := r.Header["Idempotency-Key"]
 	switch {
 	case set && len(key) == 0:
 		delete(r.Header, "Idempotency-Key")
 	case !set && !slices.Contains(idempotent, r.Method):
-		r.Header.Set("Idempotency-Key", internalapi.NewKey(o, append([]byte(r.Method+" "+r.URL+"\n"), r.Body...)))
+		fresh, repeat := internalapi.NewKey(c.o, append([]byte(r.Method+" "+r.URL+"\n"), r.Body...))
+		r.Header["Idempotency-Key"], c.repeatKey = []string{fresh}, repeat
 	}
 	return r.Header
 }

@@ -260,6 +260,15 @@ func (ks *Keys) NewKey(request history.Payload, inputs Inputs) (key history.Step
 	return key, !key.IsZero()
 }
 
+// RepeatKey records a key of [Keys.NewKey] once more, before a further attempt of its request.
+func (ks *Keys) RepeatKey(key history.StepKey) {
+	if ks.x.replay.active {
+		ks.replayRequestKey()
+	} else if !ks.x.unwinding {
+		ks.recordRequestKey(key)
+	}
+}
+
 // replayRequestKey returns the key of [Keys.NewKey] if that is the next recorded decision. A replay also calls it before
 // each step, because a later release may send a key of its own.
 func (ks *Keys) replayRequestKey() (key history.StepKey) {

@@ -117,7 +117,8 @@ const (
 	WasUnknown   StepOutcome = "unknown"  // it has no result, and may have acted
 	WasCanceled  StepOutcome = "canceled" // before it began
 	WasUndone    StepOutcome = "undone"
-	WasExpired   StepOutcome = "expired" // of a wait
+	WasExpired   StepOutcome = "expired"   // of a wait
+	WasUnexpired StepOutcome = "unexpired" // likewise
 	WasNotAsked  StepOutcome = "new"
 	WasReceived  StepOutcome = "received" // of an event or an update, whether or not the code has read it
 	// WasMaybeUndone says that its undo may have acted, but has not completed.
@@ -142,7 +143,7 @@ type StepReason string
 const (
 	ReasonResultKept    StepReason = "result-kept"
 	ReasonSameInput     StepReason = "same-input" // ignored: it acts again if its input changes
-	ReasonAwaited       StepReason = "awaited"    // a child that has not ended
+	ReasonAwaited       StepReason = "awaited"    // a child or a wait that has not ended
 	ReasonStaysFailed   StepReason = "stays-failed"
 	ReasonReplaced      StepReason = "replaced" // a child that stays failed, because another run has its ID
 	ReasonAdopted       StepReason = "adopted"  // a child that was not started gets the outcome of the run that has its ID
@@ -178,6 +179,7 @@ const (
 	ReasonTakenID    StepReason = "taken-id"     // it would get the outcome of another run
 	ReasonActed      StepReason = "acted"        // a restart or a fork would run it again, although it may have acted
 	ReasonKeyUnread  StepReason = "key-unread"   // its service may take a redo for a duplicate
+	ReasonFixedTime  StepReason = "fixed-time"   // a wait after a step that is redone may not get its time again
 	ReasonMessage    StepReason = "message"      // it may be an answer to the old result of a step that is redone
 )
 

@@ -84,5 +84,6 @@ var reasonTexts = map[StepReason]string{
 	ReasonTakenID:    "needs your decision: another run has its ID",
 	ReasonChildGone:  "needs your decision: it was purged, and would start from the beginning",
 	ReasonKeyUnread:  "needs your decision: its service may ignore the new idempotency key",
+	ReasonFixedTime:  "needs your decision: it may end at a fixed time",
 	ReasonMessage:    "needs your decision: it may answer the old result",
 }

@@ -303,8 +303,8 @@ func (w *rewinding) resume(fx *Effects) error {
 			}
 		case *history.TimerCreated:
 			pause := w.pause
-			if d == w.WaitsAgain {
-				pause = w.now.Sub(d.Time)
+			if d.BeginsAgain {
+				pause = max(pause, w.now.Sub(d.Time))
 			} else if !w.forked {
 				pause += w.Past.StoodStill(d)
 			}

@@ -47,8 +47,8 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err := w.addLateOutcomes(s, inbox); err != nil {
 		return nil, err
 	}
-	w.MarkRedone()
-	undecided := w.MarkMessages(w.untaken, w.isRefused)
+	undecided := w.MarkRedone()
+	undecided = cmp.Or(w.MarkMessages(w.untaken, w.isRefused), undecided)
 	if !o.forecast {
 		note, err := w.Note(o.Undone)
 		if err != nil {

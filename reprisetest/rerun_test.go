@@ -472,7 +472,7 @@ func TestRerunStartsTheTimersOfItsStepAnew(t *testing.T) {
 		})
 		d.is(d.start(), "Running", "ask(slow)")
 		time.Sleep(time.Hour) // simulated
-		d.is(d.rewind("ask"), "Running", "ask(slow)")
+		d.is(d.rewind("ask redo timer"), "Running", "ask(slow)")
 		time.Sleep(time.Hour) // likewise
 		d.is(nil, "2true", "")
 	})

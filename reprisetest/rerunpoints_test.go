@@ -3,17 +3,12 @@
 package reprisetest_test
 
 import (
-	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/durablehttp"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/reprisetest"
 	"github.com/reprise-run/reprise/schedule"
@@ -55,39 +50,10 @@ func TestRerunFromARelease(t *testing.T) {
 
 // The key of a request is a part of its input.
 func TestRerunOfARequestGetsANewKey(t *testing.T) {
-	var mu sync.Mutex
-	answers := map[string]int{}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mu.Lock()
-		defer mu.Unlock()
-		key := r.Header.Get("Idempotency-Key")
-		if answers[key] == 0 {
-			answers[key] = len(answers) + 1
-		}
-		w.Header().Set("Connection", "close")
-		fmt.Fprint(w, answers[key])
-	}))
-	defer server.Close()
-	synctest.Test(t, func(t *testing.T) {
-		d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
-			succeeds(t, durablehttp.Bind(r, durablehttp.Config{AllowedHosts: []string{"127.0.0.1"}, AllowPrivate: []string{"127.0.0.1"}}))
-			return startInNode(t, r, opts...)
-		}, func(o *reprise.Orchestration) (all string, _ error) {
-			for _, path := range []string{"/ask", "/send"} {
-				resp, err := durablehttp.Call(o, durablehttp.Request{Method: http.MethodPost, URL: server.URL + path})
-				if err != nil {
-					return "", err
-				}
-				all += string(resp.Body)
-			}
-			return all, nil
-		})
-		d.is(d.start(), "12", "")
-		p, err := d.Client().Preview(t.Context(), "order", client.Change{Action: history.Rewind})
-		succeeds(t, err)
-		name := p.Plan.Steps[0].Name
-		d.is(d.rewind("first:"+name), "32", "")
-		d.is(d.again("first:"+name), "42", "")
+	withRequests(t, []string{"/ask", "/send"}, nil, func(d *bureau) {
+		d.is(d.start(), "12", "pay(a)")
+		d.is(d.rewind("first:reprise.http"), "32", "")
+		d.is(d.again("first:reprise.http"), "42", "")
 	})
 }
 

@@ -84,7 +84,7 @@ func TestRerunLeavesAnEarlierTimerAndACancellationThatWaits(t *testing.T) {
 			if cancels {
 				succeeds(t, c.Suspend(ctx, "order", ""), client.Cancel(ctx, c, "order"))
 			}
-			succeeds(t, d.rewind("ask"), c.Resume(ctx, "order", ""))
+			succeeds(t, d.rewind("ask keep-result timer"), c.Resume(ctx, "order", ""))
 			time.Sleep(time.Hour) // likewise
 			d.effects = nil
 			d.is(nil, want, "")

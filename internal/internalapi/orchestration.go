@@ -23,5 +23,5 @@ var NewCompoundCall func(orchestration any) CompoundCall
 var QuietNow func(orchestration any) time.Time
 
 // NewKey returns an idempotency key for a request of a *reprise.Orchestration, as a UUID. Like the key of an activity, it
-// follows from the request, and no other request has it.
-var NewKey func(orchestration any, request []byte) string
+// follows from the request, and no other request has it. Call repeat before each further attempt, unless it is nil.
+var NewKey func(orchestration any, request []byte) (key string, repeat func())

@@ -129,7 +129,7 @@ var waysToPay = map[string]func(*reprise.Orchestration, remittance) error{
 		}
 	},
 	"request": func(o *reprise.Orchestration, r remittance) error {
-		r.Key = internalapi.NewKey(o, []byte(r.Invoice)) // as package durablehttp does
+		r.Key, _ = internalapi.NewKey(o, []byte(r.Invoice)) // as package durablehttp does
 		return problemOf(remit.Call(o, r))
 	},
 }

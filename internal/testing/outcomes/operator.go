@@ -113,6 +113,8 @@ func (o *order) answers(id reprise.InstanceID, plan history.Plan, drops bool) (a
 			d.Choice = history.Redo
 		case s.Reason == history.ReasonKeyUnread && (ownName || s.Instance == id): // all services get the key
 			d.Choice = history.Redo
+		case s.Reason == history.ReasonFixedTime: // all waits of the programs are for durations
+			d = history.Decision{Choice: history.Redo, Step: s.Name}
 		case s.Reason != history.ReasonOvertaken:
 			continue
 		default:

@@ -155,6 +155,9 @@ func (p *Past) forkPoint(g *history.Guard) (Way, error) {
 
 // lacksOutcomeBefore returns the last episode before which a fork can begin that runs a decision again.
 func (d *Decision) lacksOutcomeBefore() int64 {
+	if d.keyed != nil { // its input has the key of the original
+		return d.keyed.row
+	}
 	switch d.Body.Kind() {
 	case history.KindEntityOperationCalled: // a fork cannot wait for an entity
 		return d.Row

@@ -226,9 +226,11 @@ func (c *Claims) Holds(m *Mark, g *history.Guard) bool {
 		return false
 	case c.awaitsReply(m):
 		return true
-	case c.StepsClaimed():
+	case c.earlier > 0 && !m.passesEarlier():
+		return true
+	case len(c.unclaimed) == 0:
 		return false
-	case c.earlier > 0 || !c.Knows(m):
+	case !c.Knows(m):
 		return true
 	}
 	set := new(big.Int).SetBytes(c.unclaimed)

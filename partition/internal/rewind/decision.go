@@ -26,7 +26,8 @@ type Decision struct {
 	InputSum    uint64 // xxhash of its payload, if that is large
 	Tries       *Tries // of an activity; see joinTries
 	notedKey    string // see [history.Note].Key
-	BeginsAgain bool   // it is a timer that has fired, and starts from zero; see markWaits
+	BeginsAgain bool   // it is a timer that starts from zero; see waits.go
+	undecided   bool   // it is one that needs a decision
 
 	DecidedBy history.ExecutionID // unlike execution, a fork does not change it
 	Local     *LocalCall          // to which it belongs
@@ -37,6 +38,8 @@ type Decision struct {
 	Settled   bool                // the code gets its failure again; see keepSettled
 	timerName string              // see [history.Note]
 	refuses   bool                // likewise
+	readClock bool                // likewise
+	keyed     *keyedRequest       // of which it is an attempt
 	items     []history.Item
 
 	forgotten bool               // the code forgets its undo

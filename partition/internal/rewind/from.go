@@ -1,7 +1,6 @@
 package rewind
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,8 +24,8 @@ func (p *Past) chosenWay(o Options) (Way, error) {
 		return Way{}, Refuse(history.ObjectionFrom, "step %d is its deadline, or from before its fork; restart it instead", s.number())
 	case w.anew && o.FailuresOnly:
 		return Way{}, ErrOnlyFailures
-	case w.anew && s.completed():
-		p.messagesAfter(s, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
+	case w.anew && s.whole().completed():
+		p.messagesAfter(s.whole(), func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
 	}
 	return w, nil
 }
@@ -70,7 +69,7 @@ func (p *Past) stepsAt(g *history.Guard) []step {
 	}
 	failures, _ := p.failures()
 	overcome := p.overcomeTries(p.wrapped(failures)) // these stay failed
-	all = slices.DeleteFunc(all, func(s step) bool { return s.name() != g.From || overcome[s[0]] })
+	all = slices.DeleteFunc(all, func(s step) bool { return s.name() != g.From || overcome[s[0]] || s.whole().last() != s.last() })
 	failed := slices.DeleteFunc(slices.Clone(all), func(s step) bool {
 		w, ok := p.wayTo(s)
 		return !ok || w.anew
@@ -102,20 +101,21 @@ func (p *Past) hasRun(release string, d *Decision) bool {
 // wayTo returns the way to a step. If that has failed or expired, the code gets another outcome; a step that a time limit
 // has canceled stands for that limit. For any other step, the code goes back to before it has asked.
 func (p *Past) wayTo(s step) (w Way, ok bool) {
-	d := s.last()
+	d := s.whole().last()
 	if limit := p.expired[max(d.CanceledRow, d.askedRow)]; limit != nil && d.IsWork() && !d.Failed() && !d.HasResult() {
 		d = limit
 	}
 	switch {
-	case d.hasExpired() && d.Body.(*history.TimerCreated).FireAt.Equal(p.deadline):
+	case d.hasExpired() && !d.Body.(*history.TimerCreated).FireAt.Equal(p.deadline):
+		w.Cut = d.OutcomeRow
+	case d.Body.Kind() == history.KindTimerCreated:
 		return w, false
-	case d.hasExpired():
-		w.Cut, w.WaitsAgain = d.OutcomeRow, d
 	case d.Failed(), d.Local != nil && !d.HasResult():
 		w.Cut = p.failedIn(d)
+	case d.keyed != nil:
+		d, w.anew, w.Cut = s.whole()[0], true, d.keyed.row
 	default:
-		_, keyed := p.requestKeyOf(s)
-		d, w.anew, w.Cut = s[0], true, cmp.Or(keyed, s.first()).Row
+		d, w.anew, w.Cut = s[0], true, s.first().Row
 	}
 	w.point, w.from = history.PointChosen, d
 	return w, w.Cut >= p.forkedIn

@@ -62,7 +62,7 @@ func NewStep(kind history.StepKind, name string, target history.InstanceID) *Mar
 }
 
 // Earlier returns the mark for a later rewind. Nobody knows any more what has followed the step, or what it has
-// followed, so it waits for all others, and all others wait for it.
+// followed, so it waits for all others, and they for it; but see [Mark.passesEarlier].
 func (m Mark) Earlier() *Mark {
 	m.Step = new(*m.Step)
 	m.Step.After, m.rewind, m.after = nil, 0, 0
@@ -102,6 +102,10 @@ func (m *Mark) KeepsFailure(g *history.Guard) bool {
 func (m *Mark) hasFailure() bool {
 	return m.Step.Before != history.WasUndone && m.Step.Before != history.WasCompleted
 }
+
+// passesEarlier reports whether the step runs again without waiting for those that earlier rewinds have left. It has
+// succeeded while they were unclaimed, so they come after it, and may need its result.
+func (m *Mark) passesEarlier() bool { return m.rewind != 0 && m.Step.Before == history.WasCompleted }
 
 // MarkOf returns the mark of the step to which a decision belongs.
 func (w *Plan) MarkOf(d *Decision) *Mark { return w.marks[d.firstTry()] }
@@ -170,7 +174,7 @@ func (w *Plan) findNews() {
 		}
 	}
 	for _, d := range w.Past.Decisions {
-		if d.hasExpired() && d.OutcomeRow >= w.Cut {
+		if d.hasExpired() && d.OutcomeRow >= w.Cut && !w.IsResumed(d) {
 			w.hasNews, w.wokenIn = true, max(w.wokenIn, d.OutcomeRow)
 		}
 		w.hasNews = w.hasNews || !d.Void && d.IsWork() && d.EndedIn() >= w.Cut && (d.HasResult() || d.Settled)

@@ -28,9 +28,10 @@ type Past struct {
 	// awaitsCanceled is set if the code waits for an activity that it cancels. Old rules and plain SDKs do not.
 	awaitsCanceled bool
 
-	ordered  []*Decision         // see [Past.InDecidedOrder]
-	deadline time.Time           // of the run
-	expired  map[int64]*Decision // the first wait that has expired in an episode
+	ordered  []*Decision              // see [Past.InDecidedOrder]
+	deadline time.Time                // of the run
+	expired  map[int64]*Decision      // the first wait that has expired in an episode
+	requests map[string]*keyedRequest // by their keys
 	pauses   []pause
 	locals   []*LocalCall
 	Undos    []*Undo
@@ -39,7 +40,7 @@ type Past struct {
 
 // NewPast returns a history without episodes.
 func NewPast(first history.ExecutionID) *Past {
-	return &Past{Decisions: make(map[int32]*Decision), expired: make(map[int64]*Decision), Execution: first}
+	return &Past{Decisions: make(map[int32]*Decision), expired: make(map[int64]*Decision), requests: make(map[string]*keyedRequest), Execution: first}
 }
 
 // AddEpisode adds the next episode.
@@ -112,6 +113,7 @@ func (p *Past) Add(e history.Event, row int64, execution history.ExecutionID) {
 	of := int32(history.NoID)
 	switch b := e.Body.(type) {
 	case *history.TaskScheduled:
+		p.addAttempt(p.Decisions[e.ID])
 		if d, first := p.Decisions[e.ID], p.Decisions[e.ID-b.SinceFirst]; b.SinceFirst > 0 && first != nil && first.Body.Kind() == b.Kind() {
 			d.retries, first.firstTry().retriedBy = first.firstTry(), d
 		}
@@ -150,7 +152,7 @@ func (p *Past) addNote(e history.Event) error {
 		return nil
 	}
 	note, err := e.Note()
-	d.timerName, d.refuses, p.gaveUp = note.Timer, note.Refuses, max(p.gaveUp, note.GaveUp)
+	d.timerName, d.refuses, d.readClock, p.gaveUp = note.Timer, note.Refuses, note.ClockRead != 0, max(p.gaveUp, note.GaveUp)
 	if note.Undo != nil {
 		p.AddUndo(d, note.Undo)
 	}

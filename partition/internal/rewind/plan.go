@@ -74,9 +74,6 @@ type Earlier struct {
 
 // Settle decides on each step. It returns the objections that the permission to repeat steps would overrule.
 func (w *Plan) Settle(e Earlier) error {
-	if w.WaitsAgain != nil {
-		w.WaitsAgain.Outcome = nil
-	}
 	interrupted, unanswered := w.whyInterrupted(), w.whyUnanswered() // these need each try with its own outcome
 	w.earlier = e.Marks
 	w.joinTries(e.Tries)
@@ -90,7 +87,7 @@ func (w *Plan) Settle(e Earlier) error {
 
 // IsReturned reports whether the instance gets the outcome of a decision once more.
 func (w *Plan) IsReturned(d *Decision) bool {
-	return d != nil && d.IsOpen(w.Cut) && d.Outcome != nil && (!d.Failed() && !w.askedInVain(d) || d.Settled)
+	return d != nil && d.IsOpen(w.Cut) && d.Outcome != nil && !d.BeginsAgain && (!d.Failed() && !w.askedInVain(d) || d.Settled)
 }
 
 // IsResumed reports whether what a decision started is pending again.

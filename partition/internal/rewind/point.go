@@ -17,8 +17,6 @@ type Way struct {
 	// failedIn is the cut that the failure needs. Steps that are redone may need an earlier one.
 	failedIn int64
 	Undone   []*Undo // those that the code forgets
-	// WaitsAgain is the expired wait that gets its whole time again, or nil.
-	WaitsAgain *Decision
 	// Uncancels is set if the run forgets a cancellation; see [Past.canceledIn].
 	Uncancels bool
 

@@ -53,8 +53,8 @@ func (w *Plan) NoteLostKeys(n *history.Note) error {
 		n.LostKeys = nil
 	}
 	for _, s := range w.redone { // all other requests must get their keys again, or their inputs would differ
-		if key, _ := w.Past.requestKeyOf(s); s[0].Void {
-			add(key)
+		if s[0].Void && s[0].keyed != nil {
+			add(s[0].keyed.key)
 		}
 	}
 	return nil

@@ -88,8 +88,10 @@ func (s step) describe() history.PlannedStep {
 	line := history.PlannedStep{Number: s.number(), Kind: s.kind(), Name: s.name(), Target: intent.Target}
 	f := s.last().failure()
 	switch {
-	case line.Kind == history.StepWait:
+	case s[0].hasExpired():
 		line.Before = history.WasExpired
+	case line.Kind == history.StepWait:
+		line.Before = history.WasUnexpired
 	case s.completed():
 		line.Before, f = history.WasCompleted, nil
 	case slices.ContainsFunc(s, (*Decision).IsUnclear) && !s.isRolledBack():

@@ -29,7 +29,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	waits, undos := NewLines(append(marks, w.earlier...), w.Guard), w.Past.undosByStep()
 	for i, s := range w.steps {
 		m, d := marks[i], s.last()
-		if m.Step.Kind == history.StepWait && backOffs[d.Row] && d != w.from {
+		if m.Step.Kind == history.StepWait && backOffs[d.Row] && d != w.from && !d.undecided {
 			continue
 		}
 		line := *m.Step
@@ -44,7 +44,9 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 			if line = waits.Held(m, m.NeedsDecision(w.Guard)); !t.Guarded && line.Reason != history.ReasonSentAgain {
 				line.Reason = history.ReasonNewKey
 			}
-		case d == w.WaitsAgain, d.BeginsAgain:
+		case d.undecided:
+			line.Fate, line.Reason, line.Choices = history.FateDecide, history.ReasonFixedTime, []history.Choice{history.Redo, history.KeepResult}
+		case d.BeginsAgain:
 			line.Fate, line.Reason = history.FateRun, history.ReasonWaitsAgain
 		case m.MustBeClaimed(w.Guard) && s.mayHaveActed() && !d.forgotten:
 			line = m.Unclaimed()
@@ -96,6 +98,8 @@ func whyUnchanged(before history.StepOutcome) history.StepReason {
 		return history.ReasonResultKept
 	case history.WasExpired:
 		return history.ReasonStaysExpired
+	case history.WasUnexpired:
+		return history.ReasonAwaited
 	case history.WasUndone:
 		return history.ReasonStaysUndone
 	}
@@ -155,8 +159,10 @@ func (l *Lines) Held(m *Mark, overtaken bool) history.PlannedStep {
 	if i < len(l.numbers) && l.numbers[i] == line.Number {
 		i++
 	}
-	if line.Awaits = l.earlier; i < len(l.numbers) {
+	if i < len(l.numbers) {
 		line.Awaits = new(l.numbers[i])
+	} else if !m.passesEarlier() {
+		line.Awaits = l.earlier
 	}
 	if line.Awaits == nil && l.reply != nil && (!m.Again || *l.reply < line.Number) {
 		line.Awaits = l.reply
@@ -192,13 +198,15 @@ func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision
 		alone := &history.Guard{Decisions: []history.Decision{d}}
 		applies := func(m *Mark) bool {
 			named := m.Has(d.Choice, alone)
-			if d.Choice == history.Redo || d.Choice == history.RunAgain && m.IsRedone() {
+			if m.Step.Kind == history.StepWait {
+				return named && (d.Choice == history.Redo || d.Choice == history.KeepResult)
+			} else if d.Choice == history.Redo || d.Choice == history.RunAgain && m.IsRedone() {
 				return named && m.Again && !m.hasFailure()
 			} else if m.isReply() || d.Choice.IsForMessages() {
 				return named && d.Choice == history.Ignore
 			}
 			if d.Choice == history.Ignore || d.Choice == history.KeepResult {
-				return named && (m.InForce || d.Choice == history.KeepResult && m.Step.Kind == history.StepWait)
+				return named && m.InForce
 			}
 			return named && m.Step.Before != history.WasCompleted && (m.Step.Before != history.WasNotAsked || m.Again)
 		}
