@@ -3,6 +3,8 @@ package state
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
+	"slices"
 	"sort"
 	"strings"
 	"testing"
@@ -111,5 +113,31 @@ func compare(t *testing.T, v *View, want map[string]string, from, to string) {
 	expected = expected[:min(7, len(expected))]
 	if strings.Join(got, " ") != strings.Join(expected, " ") || err != nil {
 		t.Fatalf("%s to %s: %v %v, want %v", from, to, got, err, expected)
+	}
+}
+
+// Each scan passes all room that the view has for unapplied rows, so a large entry must not leave any behind.
+func TestViewShrinksAfterALargeEntry(t *testing.T) {
+	live := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	v, large, next := NewView(nil, 1, 0), &Writes{}, &Writes{}
+	table, _ := partition.TableRange(1, partition.TableKept)
+	before := live()
+	for i := range 100_000 {
+		v.SetUncounted(large, fmt.Append(slices.Clip(table), i), []byte("large"))
+	}
+	key := fmt.Append(slices.Clip(table), 7)
+	v.SetUncounted(next, key, []byte("next"))
+	v.Forget(large)
+	*large = Writes{}
+	if left := live() - before; left > 2<<20 {
+		t.Errorf("%d bytes are left", left)
+	}
+	if got := v.WrittenBy(next, string(key)); string(got) != "next" {
+		t.Errorf("the row of the next entry is %q", got)
 	}
 }
