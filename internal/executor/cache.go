@@ -101,7 +101,8 @@ func (c *cache) put(k *keptExecution, weight int64) (out []*keptExecution) {
 	}
 	c.weight = weight
 	buffered := k.code.BufferedBytes()
-	k.certain = executionBytes + pendingBytes*int64(k.code.Pending()) + k.rewindBytes + buffered
+	// The leader has admitted the rewind, and each turn would read its decisions anew. So they alone evict only others.
+	k.certain = executionBytes + pendingBytes*int64(k.code.Pending()) + min(k.rewindBytes, c.maxBytes/2) + buffered
 	k.payloads = max(k.mayHold()-buffered, 0)
 	if k.certain+weight*k.payloads > c.maxBytes {
 		out = append(out, k)

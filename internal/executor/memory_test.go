@@ -100,6 +100,22 @@ func TestCacheCountsWhatExecutionsHold(t *testing.T) {
 	}
 }
 
+// What a rewind has kept is larger than the cache. A replay for each turn would take quadratic time.
+func TestLargeRewindIsReadOnce(t *testing.T) {
+	e, in, reads := smallExecutor(t), newInstance("a", "forgets"), 0
+	in.kept = func(context.Context) ([]history.KeptDecision, error) {
+		reads++
+		return slices.Repeat([]history.KeptDecision{{Intent: history.Intent{Kind: history.KindTaskScheduled, Name: "later"}, Input: mib}}, 20), nil
+	}
+	in.start(t, e)
+	for step := range int32(10) {
+		in.episode(t, e, completed(step))
+	}
+	if reads != 1 {
+		t.Errorf("the kept decisions were read %d times", reads)
+	}
+}
+
 // The service around the node has loaded more data than the node's whole budget.
 func TestDataOfTheServiceCausesNoReplays(t *testing.T) {
 	e, in := smallExecutor(t), newInstance("a", "forgets")

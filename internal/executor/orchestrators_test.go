@@ -25,6 +25,7 @@ var (
 
 // instance acts as the leader of one instance.
 type instance struct {
+	kept      func(context.Context) ([]history.KeptDecision, error)
 	key       contract.ExecutionKey
 	name      string
 	episodes  int64
@@ -44,7 +45,7 @@ func (i *instance) request(bodies ...history.Body) contract.EpisodeRequest {
 	}
 	recorded := i.recorded
 	return contract.EpisodeRequest{
-		Key: i.key, Name: i.name, Episodes: i.episodes, Arrived: arrived, LetFail: i.letFail,
+		Key: i.key, Name: i.name, Episodes: i.episodes, Arrived: arrived, LetFail: i.letFail, Kept: i.kept,
 		History: func(context.Context) ([]history.Event, error) { i.histories++; return recorded, nil },
 	}
 }
