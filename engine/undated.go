@@ -16,15 +16,22 @@ import (
 // step must not act again. So two inputs are also the same if they differ only where both have a time of the clock.
 
 // clockTimes are the times of the episodes that rewinds have removed, and those that the code has read since. Each
-// is there as a Unix time in all steady.TimeUnits. It is nil before the first rewind.
-type clockTimes map[int64]bool
+// is there as a Unix time in all steady.TimeUnits.
+type clockTimes struct {
+	unix map[int64]bool
+	room int // for further times; there is none before the first rewind
+}
 
-func (c clockTimes) add(t time.Time) {
-	if c == nil || len(c) >= 2*len(steady.TimeUnits)*history.MaxRewoundTimes {
+// moreClockTimes is how many more episodes than before the code may need to repeat its steps.
+const moreClockTimes = 30_000
+
+func (c *clockTimes) add(t time.Time) {
+	if c.room == 0 {
 		return
 	}
+	c.room--
 	for _, unit := range steady.TimeUnits {
-		c[t.UnixNano()/unit] = true
+		c.unix[t.UnixNano()/unit] = true
 	}
 }
 
@@ -33,11 +40,11 @@ var timeInText = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)|\d
 
 func (c clockTimes) has(text string) bool {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return c[n]
+		return c.unix[n]
 	}
 	t, err := time.Parse(time.RFC3339Nano, text)
 	for _, unit := range steady.TimeUnits {
-		if err == nil && t.UnixNano()%unit == 0 && c[t.UnixNano()/unit] {
+		if err == nil && t.UnixNano()%unit == 0 && c.unix[t.UnixNano()/unit] {
 			return true
 		}
 	}
@@ -50,8 +57,9 @@ func (kp *KeptSteps) noteRewoundTimes(arrived []history.Event) {
 		if _, ok := e.Body.(*history.ExecutionRewound); !ok {
 			continue
 		}
-		kp.decisions.times = clockTimes{}
-		for _, t := range kp.x.noteOf(e).Times {
+		lost := kp.x.noteOf(e).Times
+		kp.decisions.times = clockTimes{make(map[int64]bool), 2*len(lost) + moreClockTimes}
+		for _, t := range lost {
 			kp.decisions.times.add(t.Time)
 		}
 	}

@@ -151,7 +151,7 @@ func (b *SagaAbove) fields(c *pack.Codec) {
 func (*SagaAbove) describe(*line) {}
 
 // MaxRewoundTimes bounds [Note].Times.
-const MaxRewoundTimes = 10_000
+const MaxRewoundTimes = 500_000
 
 // EpisodeTime is the time that the code has had in an episode.
 type EpisodeTime struct{ time.Time }
