@@ -262,8 +262,9 @@ func (g *guarded) findLocal(next *history.NextLocal) (err error) {
 // allowsLocal reports whether the attempt of a local activity may go on. It claims its step only when it has. If it
 // is to keep an old outcome, the host must read the kept rows anew.
 func (g *guarded) allowsLocal() bool {
-	before := *g.claims
-	defer func() { *g.claims = before }()
+	before := g.claims
+	defer func() { g.claims = before }()
+	g.claims = before.Clone()
 	g.claims.Claim(g.local, g.choices)
 	return g.localIsDone || g.local.KeepsFailure(g.choices) || !g.local.NeedsDecision(g.choices) && !g.holds(g.local)
 }

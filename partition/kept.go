@@ -177,9 +177,7 @@ func deleteKept(s Store, r *Record, key []byte) error {
 // returns true if nothing else must be done for the decision.
 func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects) (done bool, err error) {
 	if fx.kept == nil {
-		if fx.kept, err = newKeptSearch(s, a, r, t.Episode); err != nil {
-			return false, err
-		}
+		fx.kept = newKeptSearch(s, a, r, t.Episode)
 	}
 	fx.again, err = fx.kept.take(e, t.Began)
 	if r.guard != nil && err == nil {

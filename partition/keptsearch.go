@@ -54,10 +54,8 @@ type keptSearch struct {
 
 	compared bool             // see [history.Episode].Compared
 	repeats  map[int32][]byte // by decision
-	// hashed and whole say whether there are rows with a sameness, and with an intent, in their key. A scan costs
-	// as much as the turn has written, so a large turn must not make one in vain for each decision.
-	hashed, whole bool
-	scans         map[history.Intent]*intentScan
+	found    map[uint64]bool  // see [keptSearch.hasRows]
+	scans    map[history.Intent]*intentScan
 }
 
 // intentScan is how far a turn has read the rows with one intent.
@@ -66,23 +64,26 @@ type intentScan struct {
 	seen map[uint64][][]byte // the keys of the rows that it has passed, by a hash of their input
 }
 
-func newKeptSearch(s Store, a Address, r *Record, ep history.Episode) (*keptSearch, error) {
-	f := &keptSearch{s: s, a: a, r: r, compared: ep.Compared, repeats: make(map[int32][]byte, len(ep.Repeats)), scans: map[history.Intent]*intentScan{}}
+func newKeptSearch(s Store, a Address, r *Record, ep history.Episode) *keptSearch {
+	f := &keptSearch{s: s, a: a, r: r, compared: ep.Compared, repeats: make(map[int32][]byte, len(ep.Repeats)), scans: map[history.Intent]*intentScan{}, found: map[uint64]bool{}}
 	for _, repeat := range ep.Repeats {
 		f.repeats[repeat.ID] = repeat.Ref
 	}
-	var err error
-	if f.hashed, err = hasRows(s, rows.KeptPrefix(a, triesEnd), rows.PrefixEnd(rows.Key(a, TableKept, 0))); err == nil && !f.compared {
-		f.whole, err = hasRows(s, rows.KeptPrefix(a, intentGroup), rows.KeptPrefix(a, intentGroup+1))
-	}
-	return f, err
+	return f
 }
 
-func hasRows(r Reader, from, to []byte) (found bool, err error) {
-	err = r.Scan(from, to, func(_, _ []byte) bool {
-		found = true
-		return false
-	})
+// hasRows reports whether there is a row from a group on, and before a key. A scan costs as much as the turn has written,
+// so a large turn must not make one in vain for each decision. It also passes the rows that were deleted before, so a
+// long loop must find its rows without any.
+func (f *keptSearch) hasRows(group uint64, to []byte) (found bool, err error) {
+	found, known := f.found[group]
+	if !known {
+		err = f.s.Scan(rows.KeptPrefix(f.a, group), to, func(_, _ []byte) bool {
+			found = true
+			return false
+		})
+		f.found[group] = found
+	}
 	return found, err
 }
 
@@ -100,7 +101,7 @@ func (f *keptSearch) take(e history.Event, began time.Time) (*kept, error) {
 	}
 	// A row with an input stands for a whole activity, so a further try must not take that of another one.
 	byBytes := !f.compared && !rewind.IsFurtherTry(e.Body)
-	if k, err := f.takeHashed(e, began, byBytes); k != nil || err != nil || !byBytes || !f.whole {
+	if k, err := f.takeHashed(e, began, byBytes); k != nil || err != nil || !byBytes {
 		return k, err
 	}
 	return f.takeEqual(e)
@@ -118,15 +119,17 @@ func (f *keptSearch) takeIf(key []byte, fits func(*kept) bool) (*kept, error) {
 // takeHashed takes a row by the sameness in its key. withInput allows rows that have their input.
 func (f *keptSearch) takeHashed(e history.Event, began time.Time, withInput bool) (*kept, error) {
 	same, ok := sameness(e, began)
-	if !ok || !f.hashed && same >= triesEnd {
+	if !ok {
 		return nil, nil
 	}
 	var row []byte
 	var best *kept
 	prefix := rows.KeptPrefix(f.a, same)
-	// A scan passes the rows that were deleted before, so a long loop with a sleep must do without it.
 	if k, err := f.takeIf(keptKey(prefix, e.ID), func(k *kept) bool { return withInput || !k.hasInput() }); k != nil || err != nil {
 		return k, err
+	}
+	if found, err := f.hasRows(triesEnd, rows.PrefixEnd(rows.Key(f.a, TableKept, 0))); err != nil || !found && same >= triesEnd {
+		return nil, err
 	}
 	err := rows.ScanWhole(f.s, prefix, rows.PrefixEnd(prefix), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
@@ -152,6 +155,9 @@ func (f *keptSearch) takeEqual(e history.Event) (*kept, error) {
 	equal := func(k *kept) bool { return k.Intent == intent && bytes.Equal(k.Input, input) }
 	if k, err := f.takeIf(keptKey(prefix, e.ID), equal); k != nil || err != nil {
 		return k, err
+	}
+	if found, err := f.hasRows(intentGroup, rows.KeptPrefix(f.a, intentGroup+1)); err != nil || !found {
+		return nil, err
 	}
 	scan := f.scans[intent]
 	if scan == nil {

@@ -76,7 +76,7 @@ func (c *Claims) setField(codec *pack.Codec, set *[]byte) {
 	if pack.Binary(codec, &stored); codec.R == nil {
 		return
 	}
-	if *set = stored; len(stored) == 0 || stored[0] != 0 {
+	if *set = slices.Clone(stored); len(stored) == 0 || stored[0] != 0 {
 		return
 	}
 	size, err := s2.DecodedLen(stored[1:])
@@ -168,13 +168,12 @@ func (c *Claims) setOf(numbers []int32) []byte {
 	return set
 }
 
-// without returns a copy of a set that lacks a number.
+// without takes a number out of a set, in place.
 func (c *Claims) without(set []byte, n int32) []byte {
 	i := len(set) - 1 - int(n-c.base)/8
 	if n < c.base || i < 0 {
 		return set
 	}
-	set = slices.Clone(set)
 	set[i] &^= 1 << ((n - c.base) % 8)
 	return bytes.TrimLeft(set, "\x00")
 }
@@ -196,7 +195,13 @@ func (c *Claims) StepsClaimed() bool { return len(c.unclaimed) == 0 && c.earlier
 // Done reports whether the rule will hold no further step back.
 func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched }
 
-// Claim notes that the code has asked for a step. Earlier copies of c stay as they are.
+// Clone returns a copy that shares nothing.
+func (c Claims) Clone() *Claims {
+	c.unclaimed, c.replies = slices.Clone(c.unclaimed), slices.Clone(c.replies)
+	return &c
+}
+
+// Claim notes that the code has asked for a step.
 func (c *Claims) Claim(m *Mark, g *history.Guard) {
 	switch {
 	case !m.MustBeClaimed(g):
