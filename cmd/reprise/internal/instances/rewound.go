@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/client"
@@ -51,9 +52,10 @@ func observe(ctx context.Context, patience time.Duration, look func(context.Cont
 
 // report says what becomes of a run. The rewind is committed, so a failed look is no error: a script might repeat it.
 func (r rewind) report(ctx context.Context, id history.InstanceID) error {
-	now := rewound{Outcome: notKnown, Instance: id}
+	now, o := rewound{Outcome: notKnown, Instance: id}, &observer{c: r.c, claimed: make(map[history.InstanceID]bool)}
 	err := observe(ctx, r.patience, func(ctx context.Context) (bool, error) {
-		seen, err := r.look(ctx, id, new(maxRewoundLooks))
+		o.left = maxRewoundLooks
+		seen, err := o.look(ctx, id)
 		if err == nil {
 			now = seen
 		}
@@ -120,39 +122,48 @@ func (r rewind) keptCancellation(ctx context.Context, id history.InstanceID) (bo
 // maxRewoundLooks is how many instances of a tree are read at a time.
 const maxRewoundLooks = 100
 
-// look reads a run and the children that it awaits. It counts them down in left.
-func (r rewind) look(ctx context.Context, id history.InstanceID, left *int) (rewound, error) {
+// observer reads rewound runs.
+type observer struct {
+	c       *client.Client
+	left    int                         // how many more it may read this time
+	claimed map[history.InstanceID]bool // those that have nothing to claim
+}
+
+// look reads a run and the children that it awaits.
+func (o *observer) look(ctx context.Context, id history.InstanceID) (rewound, error) {
 	now := rewound{Outcome: notKnown, Instance: id}
-	if *left--; *left < 0 {
+	if o.left--; o.left < 0 {
 		return now, nil
 	}
-	// The plan comes first: if all is claimed, the status has the children that were held back.
-	preview, err := r.c.Preview(ctx, id, client.Change{Action: history.Rewind})
-	if err != nil {
-		return now, err
+	// A plan takes time in proportion to the history, so it is read only if the status does not tell.
+	in, err := o.c.Status(ctx, id)
+	if err == nil && !in.Status.Ended() && (slices.ContainsFunc(in.Causes, isImpasse) || !o.claimed[id] && !slices.ContainsFunc(in.Causes, hasMoreToSay)) {
+		var preview history.Preview
+		if preview, err = o.c.Preview(ctx, id, client.Change{Action: history.Rewind}); err != nil {
+			return now, err
+		}
+		if o.claimed[id] = preview.Plan == nil || preview.Plan.Stage == history.PlanProposed; !o.claimed[id] && preview.Plan.Stage == history.PlanParked {
+			now.Outcome, now.Status, now.Plan = needsDecision, in.Status.String(), preview.Plan
+			return now, nil
+		}
+		in, err = o.c.Status(ctx, id) // it has the children that were held back until then
 	}
-	in, err := r.c.Status(ctx, id)
 	switch now.Status = in.Status.String(); {
 	case err != nil:
 		return now, err
 	case in.Status.Ended():
-		now.Outcome, now.failure = hasEnded, r.c.Outcome(in)
+		now.Outcome, now.failure = hasEnded, o.c.Outcome(in)
 		now.canceled = in.Status == history.Canceled && (in.Deadline.IsZero() || in.Completed.Before(in.Deadline))
 		return now, nil
-	case preview.Plan == nil || preview.Plan.Stage == history.PlanProposed: // it claims nothing
+	case o.claimed[id] && !slices.ContainsFunc(in.Causes, hasMoreToSay):
 		now.Outcome = goesOn
-	case preview.Plan.Stage == history.PlanParked:
-		now.Outcome, now.Plan = needsDecision, preview.Plan
-		return now, nil
 	}
 	for _, c := range in.Causes {
 		switch c.Kind {
-		case history.WaitsForTurn, history.WaitsForCode, history.WaitsForCapacity, history.WaitsForQueue, history.WaitsForResume, history.WaitsForDecision:
-			now.Outcome = notKnown // its code has more to say
 		case history.WaitsForActivity, history.WaitsForEntity, history.WaitsForLock:
 			now.busy = true
 		case history.WaitsForChild:
-			child, err := r.lookAtChild(ctx, id, c, left)
+			child, err := o.lookAtChild(ctx, id, c)
 			if err != nil && !errors.Is(err, client.ErrNotFound) || child.Outcome == needsDecision {
 				return child, err
 			}
@@ -164,14 +175,23 @@ func (r rewind) look(ctx context.Context, id history.InstanceID, left *int) (rew
 	return now, nil
 }
 
+// hasMoreToSay reports whether the code of a run with this cause is still to react.
+func hasMoreToSay(c history.Cause) bool {
+	return slices.Contains([]history.WaitKind{history.WaitsForTurn, history.WaitsForCode, history.WaitsForCapacity, history.WaitsForQueue, history.WaitsForResume, history.WaitsForDecision}, c.Kind)
+}
+
+func isImpasse(c history.Cause) bool {
+	return c.Kind == history.WaitsForDecision && c.State != history.WorkHeld
+}
+
 // lookAtChild is look for a cause. Of the children that the status only counts, it finds a parked one.
-func (r rewind) lookAtChild(ctx context.Context, parent history.InstanceID, c history.Cause, left *int) (rewound, error) {
+func (o *observer) lookAtChild(ctx context.Context, parent history.InstanceID, c history.Cause) (rewound, error) {
 	if c.More == 0 {
-		return r.look(ctx, history.InstanceID(c.Target), left)
+		return o.look(ctx, history.InstanceID(c.Target))
 	}
-	page, err := readPage(ctx, r.c, client.Filter{Parent: parent, WaitsFor: history.WaitsForDecision.String()}, 1, nil)
+	page, err := readPage(ctx, o.c, client.Filter{Parent: parent, WaitsFor: history.WaitsForDecision.String()}, 1, nil)
 	if err != nil || len(page.Instances) == 0 {
 		return rewound{Outcome: notKnown}, err
 	}
-	return r.look(ctx, page.Instances[0].ID, left)
+	return o.look(ctx, page.Instances[0].ID)
 }
