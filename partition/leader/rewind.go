@@ -39,6 +39,10 @@ func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 		l.answers.conclude(q, api.StartAnswer{}, api.ErrNotFound)
 		return nil
 	case takesDecisions(in.record, r.Guard):
+		if refusal := findingsAbout(r.Found, in.record).Refusal; refusal != "" {
+			l.answer(q, api.StartAnswer{}, fmt.Errorf("%w: %s", api.ErrNotRewindable, refusal))
+			return nil
+		}
 		return r.decide(l, q, in)
 	case (!in.record.Status.Ended() || in.record.Status == history.Completed) && r.Guard.With().From == "":
 		l.answer(q, api.StartAnswer{}, fmt.Errorf("%w: it has not failed; it is %s; name the step to which it goes back; use --from", api.ErrNotRewindable, in.record.ShownStatus()))

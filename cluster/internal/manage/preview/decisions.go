@@ -1,6 +1,7 @@
 package preview
 
 import (
+	"context"
 	"slices"
 
 	"github.com/reprise-run/reprise/api"
@@ -15,6 +16,18 @@ func claims(f api.Forecast) bool {
 		return p.Stage != history.PlanProposed
 	}
 	return !f.Instance.Status.Ended() && awaitedOf(f.Instance, history.WaitsForDecision) > 0
+}
+
+// planDecisions is [Rewind] for an instance that [claims].
+func planDecisions(ctx context.Context, f api.Forecast, g *history.Guard, from Source) (plan RewindPlan, err error) {
+	if p := f.Rewind.Plan; p != nil && f.Obstacle == "" {
+		if f.Obstacle, err = checkOpenChildren(ctx, f.Instance.Ref, p, g, from); f.Obstacle != "" {
+			p.Object(history.ObjectionDecision)
+			plan.Found = &api.RewindFindings{Execution: f.Instance.Execution, Refusal: f.Obstacle}
+		}
+	}
+	plan.Preview, plan.Guard = withShortRefusal(ofDecisions(f, g), f.Obstacle), g
+	return plan, err
 }
 
 // ofDecisions returns the preview of a rewind for an instance that [claims].

@@ -59,7 +59,7 @@ type RewindPlan struct {
 // only those that answer soon. A leader of the previous release needs a guard that is not nil.
 func Rewind(ctx context.Context, root api.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
 	if claims(root) {
-		return RewindPlan{Preview: withShortRefusal(ofDecisions(root, guard), root.Obstacle), Guard: guard}, nil
+		return planDecisions(ctx, root, guard, from)
 	}
 	t, named := rewoundTree{search: newSearch(from, choice, guard.With()), action: history.Rewind}, root.Instance.Ref
 	req, root, err := t.start(ctx, root)
@@ -92,10 +92,10 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 			return RewindPlan{}, err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, refusedPatience)
+	brief, cancel := context.WithTimeout(ctx, refusedPatience)
 	defer cancel()
 	for t.hasUnread() && !t.out.Incomplete {
-		t.out.Incomplete = t.addNext(ctx, req) != nil // the refusal holds without this child
+		t.out.Incomplete = t.addNext(brief, req) != nil // the refusal holds without this child
 	}
 	if t.sum.MoreChildren += len(t.sum.Children) - t.read; t.sum.MoreChildren > 0 {
 		t.plan.Unused = nil // they may apply to the others
@@ -103,6 +103,11 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 	if t.action == history.Rewind {
 		t.checkKeptResults()
 		t.refuseSecondRedo()
+		if text, err := checkOpenChildren(ctx, req.Instance, &t.plan.Plan, t.guard, t.from); err != nil {
+			return RewindPlan{}, err
+		} else if text != "" {
+			t.refuse(text, history.ObjectionDecision)
+		}
 	} else if t.sum.MoreChildren > 0 && t.out.Refusal == "" {
 		t.addUnread(fmt.Sprintf("%d of its sub-orchestrations were not read", t.sum.MoreChildren))
 	}
