@@ -293,8 +293,11 @@ func TestRerunDoesNotPassOverAPurgedChild(t *testing.T) {
 // The second child goes back only when the first one has ended. Until then, it may change.
 func TestParentIsSuspendedIfItsChildCannotGoBack(t *testing.T) {
 	for name, change := range map[string]func(*clan) error{
-		"rewound": func(c *clan) error { return c.rewind("r.b", "pay run-again clan") },
-		"purged":  func(c *clan) error { return c.purge("r.b") },
+		"rewound": func(c *clan) error { // after its rewind, the parent's history cannot rule out a saga
+			alone := &history.Guard{From: "pay", Decisions: []history.Decision{{Choice: history.RunAgain, Step: "clan"}}}
+			return c.Client().RewindWith(context.Background(), "r.b", client.RewindOptions{Undone: history.KeepUndone, Guard: alone})
+		},
+		"purged": func(c *clan) error { return c.purge("r.b") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
