@@ -47,7 +47,8 @@ type Note struct {
 	// Home names that release, if the parent runs on a Go worker, and not under old rules.
 	Home string
 	// ClockRead is the position in the history, from 1, of the episode that has last read the clock. It is set on the
-	// first step, message or end after that. Only release 0.6 reads it.
+	// first step, message or end after that, for release 0.6. In a run with a [Seed], it is set on each timer of the code that
+	// follows in that episode.
 	ClockRead int64
 	// Recalled is set on a decision whose input a replay needs, for a retry or an undo, or because a sum cannot stand for
 	// it. Go code sets it only for a large one.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -86,5 +87,23 @@ func TestRerunOfAChildThatChoosesOtherIDs(t *testing.T) {
 		d := newBureau(t, startInNode, nested(func(o *reprise.Orchestration) reprise.InstanceID { return reprise.InstanceID(o.NewID()) }))
 		d.is(d.start(), "2", "pay(a) ask(q)")
 		d.is(d.Client().RewindWith(t.Context(), "order", client.RewindOptions{Guard: backTo("bureau.run"), Undone: history.Undone("").AllowRepeats()}), "3", "ask(q)")
+	})
+}
+
+func TestRerunRefusesADetachedStartWhoseIDIsTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			_, err := bureauChild.StartDetached(o, "own", reprise.ChildID("own"))
+			err = errors.Join(err, o.Sleep(time.Second))
+			_, failed := bureauChild.StartDetached(o, "generated")
+			return "done", errors.Join(err, failed)
+		})
+		d.is(d.start(), "done", "ask(own) ask(generated)")
+		d.is(d.rewind("last:bureau.child"), "done", "ask(generated)")
+		d.refuses("first:bureau.child", `"own" is detached`, "done")
+		_, err := d.Client().Purge(t.Context(), "own")
+		succeeds(t, err)
+		o := client.RewindOptions{Guard: backTo("first:bureau.child"), Undone: history.Undone("").AllowRepeats()}
+		d.is(d.Client().RewindWith(t.Context(), "order", o), "done", "ask(own)")
 	})
 }

@@ -82,7 +82,7 @@ func (w *Plan) Settle(e Earlier) error {
 	w.markSteps()
 	w.findNews()
 	w.markOvertaken()
-	return NotRewindable(refuseRepeats(w.whyCanceled(), interrupted, unanswered, w.whyUnrepeatable()))
+	return NotRewindable(refuseRepeats(w.whyCanceled(), interrupted, unanswered, w.whyUnrepeatable(), w.whyNotStarted()))
 }
 
 // IsReturned reports whether the instance gets the outcome of a decision once more.
