@@ -50,14 +50,8 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	undecided := w.MarkRedone()
 	undecided = cmp.Or(w.MarkMessages(w.untaken, w.isRefused), undecided)
 	if !o.forecast {
-		note, err := w.Note(o.Undone)
+		note, err := w.Note()
 		if err != nil {
-			return nil, err
-		}
-		if note.Times, err = w.Times(); err != nil {
-			return nil, err
-		}
-		if err := w.NoteLostKeys(&note); err != nil {
 			return nil, err
 		}
 		note.RefusedUpdates = refused

@@ -14,37 +14,44 @@ const (
 	maxRemovedPayload = 1 << 10
 )
 
-// Note returns the note for the event of the rewind. Call it while each decision has its own outcome.
-func (w *Plan) Note(choice history.Undone) (history.Note, error) {
-	n := history.Note{Undone: choice, Guard: w.Guard}
+// Note returns the note for the event of the rewind: the steps, the keys and the times that the history loses. Call it
+// while each decision has its own outcome.
+func (w *Plan) Note() (n history.Note, err error) {
+	n.Undone, n.Guard = w.Choice, w.Guard
+	var last history.Note // of the last rewind
 	for row, events := range w.Past.Rows {
 		lost := int64(row) >= w.Cut
+		if lost && len(events) > 0 {
+			n.Times = append(n.Times, history.EpisodeTime{Time: events[0].Time})
+		}
 		for _, e := range events {
-			if b, ok := e.Body.(*history.ExecutionRewound); ok && lost && b.Fork == "" {
-				earlier, err := e.Note()
-				if err != nil {
-					return n, err
-				}
-				rewound := history.Event{ID: history.NoID, Time: e.Time, Body: &history.ExecutionRewound{Reason: b.Reason, Execution: b.Execution, Failure: b.Failure}}
-				n.Removed = append(append(n.Removed, earlier.Removed...), history.RemovedStep{Event: rewound})
-				n.MoreRemoved += earlier.MoreRemoved
-			}
-			d := w.Past.Decisions[e.ID]
-			if d == nil {
-				continue
-			}
-			if _, acts := history.IntentOf(d.Body); lost && (acts || d.IsStep()) || d.IsWork() && w.IsResumed(d) {
+			if d := w.Past.Decisions[e.ID]; d != nil && (lost && KindOf(d.Body) != "" || d.IsWork() && w.IsResumed(d)) {
 				step := history.RemovedStep{Event: d.Event, Outcome: d.Outcome}
 				if d.Undo != nil {
 					step.Undoes = d.Undo.Step
 				}
 				n.Removed = append(n.Removed, step)
 			}
+			b, ok := e.Body.(*history.ExecutionRewound)
+			if !ok {
+				continue
+			}
+			if last, err = e.Note(); err != nil {
+				return n, err
+			}
+			if lost && b.Fork == "" { // its lists would be lost with it
+				rewound := history.Event{ID: history.NoID, Time: e.Time, Body: &history.ExecutionRewound{Reason: b.Reason, Execution: b.Execution, Failure: b.Failure}}
+				n.Removed, n.MoreRemoved = append(append(n.Removed, last.Removed...), history.RemovedStep{Event: rewound}), n.MoreRemoved+last.MoreRemoved
+				n.LostKeys, n.MoreLostKeys = append(n.LostKeys, last.LostKeys...), n.MoreLostKeys || last.MoreLostKeys
+			}
 		}
 	}
+	n.Times = slices.Compact(append(n.Times, last.Times...)) // the code may not have reached the steps that this one has kept
+	n.Times = n.Times[:min(len(n.Times), history.MaxRewoundTimes)]
 	slices.SortStableFunc(n.Removed, func(x, y history.RemovedStep) int { return lastEvent(x).Time.Compare(lastEvent(y).Time) })
 	fitRemoved(&n)
-	return n, nil
+	err = w.noteLostKeys(&n)
+	return n, err
 }
 
 func lastEvent(s history.RemovedStep) history.Event {
@@ -106,26 +113,4 @@ func briefEvent(e history.Event, detailBytes int) history.Event {
 		return e.WithPayload(nil)
 	}
 	return e
-}
-
-// Times returns [history.Note].Times. The code may not have reached the steps that the last rewind has kept.
-func (w *Plan) Times() ([]history.EpisodeTime, error) {
-	var lost, earlier []history.EpisodeTime
-	for row, events := range w.Past.Rows {
-		if int64(row) >= w.Cut && len(events) > 0 {
-			lost = append(lost, history.EpisodeTime{Time: events[0].Time})
-		}
-		for _, e := range events {
-			if e.Body.Kind() != history.KindExecutionRewound {
-				continue
-			}
-			note, err := e.Note()
-			if err != nil {
-				return nil, err
-			}
-			earlier = note.Times
-		}
-	}
-	all := slices.Compact(append(lost, earlier...))
-	return all[:min(len(all), history.MaxRewoundTimes)], nil
 }

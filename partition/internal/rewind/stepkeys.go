@@ -17,37 +17,28 @@ func (p *Past) keyOf(try, first *Decision) string {
 	return history.TaskKey(try.execution, first.ID)
 }
 
-// NoteLostKeys lists the keys that the history loses, also in earlier rewinds. No other step may get one of them.
-func (w *Plan) NoteLostKeys(n *history.Note) error {
+// noteLostKeys adds the keys that the history loses to those of earlier rewinds. No other step may get one of them.
+func (w *Plan) noteLostKeys(n *history.Note) error {
 	const size = len(history.StepKey{})
-	listed := make(map[history.StepKey]bool)
+	earlier, listed := n.LostKeys, make(map[history.StepKey]bool)
 	add := func(key history.StepKey) {
 		if !key.IsZero() && !listed[key] {
 			listed[key], n.LostKeys = true, append(n.LostKeys, key[:]...)
 		}
 	}
-	open, _ := w.Past.openLocal()
-	for _, events := range w.Past.Rows[w.Cut:] {
-		for _, e := range events {
-			if open != nil && e.ID == open.ID { // no row is kept for it, so the code must derive that key again
-				continue
-			}
-			key, err := e.StepKey()
-			if err != nil {
-				return err
-			}
-			if add(key); e.Body.Kind() != history.KindExecutionRewound {
-				continue
-			}
-			earlier, err := e.Note()
-			if err != nil {
-				return err
-			}
-			for lost := earlier.LostKeys; len(lost) >= size; lost = lost[size:] {
-				add(history.StepKey(lost))
-			}
-			n.MoreLostKeys = n.MoreLostKeys || earlier.MoreLostKeys
+	for n.LostKeys = nil; len(earlier) >= size; earlier = earlier[size:] {
+		add(history.StepKey(earlier))
+	}
+	open, _ := w.Past.openLocal() // no row is kept for it, so the code must derive that key again
+	for _, d := range w.Past.InDecidedOrder() {
+		if d.Row < w.Cut || d == open {
+			continue
 		}
+		key, err := d.StepKey()
+		if err != nil {
+			return err
+		}
+		add(key)
 	}
 	if n.MoreLostKeys = n.MoreLostKeys || len(listed) > history.MaxLostKeys; n.MoreLostKeys {
 		n.LostKeys = nil
