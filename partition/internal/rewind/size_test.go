@@ -31,7 +31,7 @@ func TestTimesOfManyEpisodesAreKept(t *testing.T) {
 	for i := range int64(30_000) {
 		w.Past.Rows = append(w.Past.Rows, []history.Event{{ID: history.NoID, Time: time.Unix(i, 0), Body: history.OrchestratorStarted{}}})
 	}
-	if times, err := w.Times(); err != nil || len(times) != len(w.Past.Rows) {
-		t.Errorf("%d times of %d are kept: %v", len(times), len(w.Past.Rows), err)
+	if note, err := w.Note(); err != nil || len(note.Times) != len(w.Past.Rows) {
+		t.Errorf("%d times of %d are kept: %v", len(note.Times), len(w.Past.Rows), err)
 	}
 }
