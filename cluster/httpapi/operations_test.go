@@ -321,3 +321,20 @@ func testTagsAtOtherLeaders(a apiClient) {
 	}
 	a.op(`CountInstances?taskHub=tagged {"filter":{"tags":{"n":"2"}}}`, 200, `{"groups":{"":8}}`)
 }
+
+func TestRepeatedRestartStartsOneCopy(t *testing.T) {
+	t.Parallel()
+	a, _ := startWithCounter(t)
+	a.want("POST /orchestrators/gate/s", 202, "…")
+	a.want("POST /instances/s/terminate", 202, "")
+	a.poll("GET /instances/s", 200, `…"Terminated"…`)
+	a.want("POST /instances/s/restart", 202, "…")
+	a.want("POST /instances/s/restart", 400, "…restarted or forked before…")
+	identity := []string{"Reprise-Request-Id: r1", fmt.Sprint("Reprise-Request-Time: ", time.Now().UnixNano())}
+	first := a.want("POST /instances/s/restart?allowRepeats=true", 202, "…", identity...)
+	a.want("POST /instances/s/restart?allowRepeats=true", 202, first.body, identity...)
+	a.op(`CountInstances`, 200, `{"groups":{"":3}}`)
+	a.want("POST /instances/s/restart?allowRepeats=true", 202, "…")
+	a.want("POST /instances/s/restart?allowRepeats=true", 202, "…")
+	a.op(`CountInstances`, 200, `{"groups":{"":5}}`)
+}

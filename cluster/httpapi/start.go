@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 )
@@ -58,16 +59,17 @@ func (h *Handler) startRequest(ctx context.Context, c *call, input history.Paylo
 }
 
 func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
-	timeout, v, as := c.query.timeout(), c.query.view(), c.ref.ID
-	if c.query.flag("restartWithNewInstanceId", true) {
-		as = history.InstanceID(api.NewID())
-	}
-	req := cluster.AnewRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(api.NewID())}
+	timeout, v := c.query.timeout(), c.query.view()
+	who, err := intake.Identity(c.request.Header.Get(api.RequestIDKey), c.request.Header.Get(api.RequestTimeKey))
+	req := cluster.AnewRequest{Instance: c.ref, As: c.ref.ID, Execution: history.ExecutionID(api.NewID()), Identity: who}
 	if c.query.flag("allowRepeats", false) {
 		req.Undone = req.Undone.AllowRepeats()
 	}
-	if c.query.err != nil {
-		return answer{}, c.query.err
+	if c.query.flag("restartWithNewInstanceId", true) {
+		req.As = req.GeneratedID()
+	}
+	if err := cmp.Or(c.query.err, err); err != nil {
+		return answer{}, err
 	}
 	started, err := h.node.Repairs().Restart(ctx, req)
 	if errors.Is(err, api.ErrNotRestarted) {
@@ -79,7 +81,7 @@ func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	c.setID(as)
+	c.setID(req.As)
 	return h.started(c, api.Run(started.Execution), timeout, v)
 }
 

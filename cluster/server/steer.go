@@ -44,17 +44,16 @@ func (s *taskHubService) RestartInstance(ctx context.Context, m *durabletask.Res
 	if err != nil {
 		return nil, err
 	}
-	as := ref.ID
+	req := cluster.AnewRequest{Instance: ref, Run: run(ctx), As: ref.ID, Execution: history.ExecutionID(api.NewID()), Identity: who}
+	req.Undone = req.Undone.AllowRepeats() // the protocol has no field for that, and its restart means all steps
 	switch {
 	case m.GetNewInstanceId() != "":
-		as = history.InstanceID(m.GetNewInstanceId())
+		req.As = history.InstanceID(m.GetNewInstanceId())
 	case m.GetRestartWithNewInstanceId():
-		as = history.InstanceID(api.NewID())
+		req.As = req.GeneratedID()
 	}
-	req := cluster.AnewRequest{Instance: ref, Run: run(ctx), As: as, Execution: history.ExecutionID(api.NewID()), Identity: who}
-	req.Undone = req.Undone.AllowRepeats() // the protocol has no field for that, and its restart means all steps
 	if _, err := s.backend.Restart(ctx, req); err != nil {
 		return nil, fmt.Errorf("restart %q: %w", ref.ID, err)
 	}
-	return &durabletask.RestartInstanceResponse{InstanceId: string(as)}, nil
+	return &durabletask.RestartInstanceResponse{InstanceId: string(req.As)}, nil
 }

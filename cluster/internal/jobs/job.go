@@ -163,9 +163,6 @@ const (
 	largeAtOnce = 8
 	// pagesPerExecution bounds the history of a job.
 	pagesPerExecution = 100
-	// lateAfter is how old requests may be when they are sent at last. It leaves time to repeat them:
-	// leaders remember answers for ten minutes.
-	lateAfter = 5 * time.Minute
 	// The pause before held instances are tried again doubles up to longestPause. They fail after longestWait.
 	longestPause, longestWait = time.Minute, 24 * time.Hour
 	// A job tries heldAtOnce held instances after each pause. With maxHeld, it reads no further page.
@@ -273,15 +270,13 @@ func checkHub(ctx context.Context) error {
 	return nil
 }
 
-// changeAll changes instances. If the activity runs again, none is changed twice.
+// changeAll changes instances. If the activity runs again, none is changed twice. Even the first attempt may have run
+// before, under a leader that has failed.
 func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err error) {
 	if err := checkHub(ctx); err != nil {
 		return out, err
 	}
 	attempt := reprise.Attempt(ctx)
-	if attempt.Number == 1 && time.Since(in.Sent) > lateAfter { // it has waited for a node with room
-		return changed{Late: in.IDs}, nil
-	}
 	var mu sync.Mutex // protects out and unclear
 	var unclear error
 	apply := func(id history.InstanceID) {

@@ -85,10 +85,17 @@ func (rs *Runs) Tag(ctx context.Context, req api.TagRequest) error {
 }
 
 func anewRequest(c api.Call, of, as history.InstanceID, undone history.Undone) AnewRequest {
-	if !undone.AllowsRepeats() {
-		as = cmp.Or(as, preview.CopyID(of))
+	req := AnewRequest{Instance: c.Instance(of), Run: c.Run, Undone: undone, Execution: newExecutionID(), Identity: c.Identity}
+	req.As = cmp.Or(as, req.GeneratedID())
+	return req
+}
+
+// GeneratedID returns As for a caller that has chosen none. Undone and Identity must be set.
+func (r AnewRequest) GeneratedID() history.InstanceID {
+	if !r.Undone.AllowsRepeats() {
+		return preview.CopyID(r.Instance.ID)
 	}
-	return AnewRequest{Instance: c.Instance(of), Run: c.Run, Undone: undone, As: cmp.Or(as, copyID(c, of)), Execution: newExecutionID(), Identity: c.Identity}
+	return copyID(api.Call{Identity: cmp.Or(r.Identity, api.NewIdentity())}, r.Instance.ID)
 }
 
 // copyID returns an ID for the restart or the fork of an instance. A repeated request gets the same one, and so finds
