@@ -41,6 +41,7 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
+	lastRead     int64            // the position of the episode with the last one
 	unnotedRead  int64            // see [Rules.takeClockRead]
 	acted        bool             // a step or a message was decided
 	hasUndo      bool             // a saga has got a function
@@ -63,7 +64,7 @@ func (h *Handle) ReadClock() time.Time {
 	}
 	if !h.x.readOnly {
 		h.x.keys.steps.readClock(h.x.now.UnixNano())
-		h.x.notes.unnotedRead = h.x.episodePosition()
+		h.x.notes.unnotedRead, h.x.notes.lastRead = h.x.episodePosition(), h.x.episodePosition()
 	}
 	return h.x.now
 }

@@ -26,8 +26,8 @@ func (h *Handle) CreateTimerAfter(name string, d time.Duration, settled func(*Pr
 	if d < 0 && !x.rules.hasOldRules() {
 		overdue = d.Abs()
 	}
-	if x.notes.overdue = overdue; len(x.notes.clockReads) > x.notes.earlierReads && !x.keys.steps.ids.IsZero() {
-		x.notes.clockRead = x.episodePosition() // d may be what is left until a fixed time
+	if x.notes.overdue = overdue; !x.keys.steps.ids.IsZero() {
+		x.notes.clockRead = x.notes.lastRead // d may be what is left until a fixed time
 	}
 	defer func() { x.notes.overdue, x.notes.clockRead = 0, 0 }()
 	p = h.CreateNamedTimer(name, h.Now().Add(max(d, 0)), settled)

@@ -47,8 +47,7 @@ type Note struct {
 	// Home names that release, if the parent runs on a Go worker, and not under old rules.
 	Home string
 	// ClockRead is the position in the history, from 1, of the episode that has last read the clock. It is set on the
-	// first step, message or end after that, for release 0.6. In a run with a [Seed], it is set on each timer of the code that
-	// follows in that episode.
+	// first step, message or end after that, for release 0.6. In a run with a [Seed], it is set on each later timer of the code.
 	ClockRead int64
 	// Recalled is set on a decision whose input a replay needs, for a retry or an undo, or because a sum cannot stand for
 	// it. Go code sets it only for a large one.
@@ -132,6 +131,16 @@ type Note struct {
 	// empty, and MoreLostKeys is set.
 	LostKeys     []byte
 	MoreLostKeys bool
+	// Reset are the timers before this event that start from zero, by this rewind or by one whose event it has removed.
+	Reset []TimerID
+}
+
+// TimerID is the ID of a [TimerCreated].
+type TimerID int32
+
+func (id *TimerID) fields(c *pack.Codec) {
+	c.Array(1)
+	pack.Number(c, id)
 }
 
 // SagaAbove is how release 0.6 tells a child of a saga above it. It is never recorded, and this release ignores it.
@@ -281,7 +290,7 @@ func (n Note) Extra() []byte {
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
 		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly, len(n.Ancestors) > 0,
-		len(n.Overtaken) > 0, n.KeyRead, n.Point != nil))
+		len(n.Overtaken) > 0, n.KeyRead, n.Point != nil, len(n.Reset) > 0))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -337,6 +346,7 @@ func (n *Note) fields(c *pack.Codec) {
 	list(c, &n.Overtaken)
 	c.Bool(&n.KeyRead)
 	pointer(c, &n.Point)
+	list(c, &n.Reset)
 }
 
 // bodyField stores a body that may be nil.

@@ -3,6 +3,9 @@
 package reprisetest_test
 
 import (
+	"errors"
+	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -125,4 +128,90 @@ func TestRerunInBulkThroughAKill(t *testing.T) {
 			t.Fatalf("%d have asked, and %d wait; the job is %+v, and the effects are %s", asked(), waiting, job, d.effects)
 		}
 	})
+}
+
+// Only its result says which release runs an activity.
+func TestRerunFromAReleaseSkipsNoStepThatRuns(t *testing.T) {
+	for name, ask := range map[string]reprise.Doer[string, string]{"activity": bureauAsk, "child": bureauChild} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newBureau(t, startInWorker, func(o *reprise.Orchestration) (string, error) {
+					return reprise.Step(o, new(reprise.Saga), ask, bureauSend, "slow").Await(o)
+				})
+				d.is(d.start(), "Running", "ask(slow)")
+				c, ctx := d.Client(), t.Context()
+				id, _, err := c.StartJob(ctx, client.Filter{Name: bureauRun.Name()}, client.Change{Action: history.Rewind, Guard: backTo("release:test")})
+				d.is(err, "Running", "")
+				if job, err := c.Job(ctx, id); err != nil || job.Failed != 1 {
+					t.Fatalf("got %+v, %v; want a refusal", job, err)
+				}
+				d.refuses("release:test", "may be running in release", "Running")
+				d.after(5*time.Minute, "1", "")
+				d.is(d.rewind("release:test"), "Running", "ask(slow)")
+				d.after(5*time.Minute, "2", "")
+			})
+		})
+	}
+}
+
+func TestRerunFromAFailedTryMeansItsStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var works atomic.Bool
+		flaky := reprise.NewOrchestrator[string, string]("flaky")
+		d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+			reprise.Bind(r, flaky, func(o *reprise.Orchestration, in string) (string, error) {
+				if !works.Load() {
+					return "", errors.New("not yet")
+				}
+				return bureauAsk.Call(o, in)
+			})
+			return startInNode(t, r, opts...)
+		}, func(o *reprise.Orchestration) (string, error) {
+			return flaky.Call(o, "q", reprise.Retry(2, 90*time.Second))
+		})
+		d.is(d.start(), "Running", "")
+		works.Store(true)
+		d.after(5*time.Minute, "1", "ask(q)")
+		p, err := d.Client().Preview(t.Context(), "order", client.Change{Action: history.Rewind, Guard: backTo("flaky")})
+		succeeds(t, err)
+		d.is(d.rewind(fmt.Sprint(p.Plan.Steps[0].Number)), "2", "ask(q)")
+	})
+}
+
+func TestJobThatAllowsRepeatsCopiesOnceThroughKills(t *testing.T) {
+	for name, change := range map[string]client.Change{
+		"restart": {Action: history.Restart, NewIDs: true}, "fork": {Action: history.Fork, Guard: backTo("ask")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const runs = 20
+				d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+					return startInNode(t, r, append(opts, reprisetest.Nodes(3))...)
+				}, summarize(nil))
+				c, ctx, all := d.Client(), t.Context(), client.Filter{Name: bureauRun.Name()}
+				for range runs {
+					_, err := client.Run(ctx, c, bureauRun, reprise.None{})
+					succeeds(t, err)
+				}
+				time.Sleep(time.Minute) // simulated
+				succeeds(t, c.SetTaskHub(ctx, "default", &history.HubSettings{Limits: history.HubLimits{StartsPerSecond: 1}}))
+				change.Undone = change.Undone.AllowRepeats()
+				_, _, err := c.StartJob(ctx, all, change)
+				succeeds(t, err)
+				time.Sleep(3 * time.Second) // likewise; the limit has let only some copies start
+				nodes := []string{"n1", "n2", "n3"}
+				for _, node := range nodes {
+					d.Kill(node)
+				}
+				time.Sleep(6 * time.Minute) // likewise
+				for _, node := range nodes {
+					d.Restart(node)
+				}
+				time.Sleep(5 * time.Minute) // likewise
+				if n, err := c.Count(ctx, all); n != 2*runs {
+					t.Fatalf("got %d runs, %v; want %d", n, err, 2*runs)
+				}
+			})
+		})
+	}
 }

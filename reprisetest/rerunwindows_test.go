@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -128,4 +129,55 @@ func TestSecondRerunBeforeAnOldStepIsClaimed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The window is nearly over when the step first begins. Each rewind to a failure must leave it what the redo has given it.
+func TestRewindKeepsTheTimeThatARerunHasGivenAWindow(t *testing.T) {
+	for name, opts := range map[string][]reprise.ActivityOption{"activity": nil, "local": {reprise.Local()}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var broken atomic.Bool
+				d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+					window := o.Timer(time.Hour)
+					slept := o.Sleep(50 * time.Minute)
+					summary, err := bureauAsk.Call(o, "q", opts...)
+					if summary != "1" && broken.Load() {
+						return "", errors.New("broken")
+					}
+					_, unexpired := window.Await(o)
+					return summary, errors.Join(slept, err, unexpired)
+				})
+				broken.Store(true)
+				d.is(d.start(), "Running", "")
+				d.after(50*time.Minute, "Running", "ask(q)")
+				d.is(d.rewind("ask"), "Failed", "ask(q)")
+				d.is(d.rewind(""), "Failed", "")
+				broken.Store(false)
+				d.is(d.rewind(""), "Running", "")
+				d.after(55*time.Minute, "Running", "")
+				d.after(5*time.Minute, "2", "")
+			})
+		})
+	}
+}
+
+// The code computes what is left until a fixed time in the turn of the step, and sets the window in the next one.
+func TestRerunAsksAboutAWindowFromTheClockOfAnEarlierTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		end := time.Now().Add(time.Hour)
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			_, unpaid := bureauPay.Call(o, "a")
+			left := end.Sub(o.Now())
+			summary, err := bureauAsk.Call(o, "q")
+			_, unsent := bureauSend.Call(o, "draft")
+			return summary, errors.Join(unpaid, err, unsent, o.Sleep(left))
+		})
+		d.is(d.start(), "Running", "pay(a) ask(q) send(draft)")
+		d.after(time.Hour, "2", "")
+		d.refuses("ask", "--keep-result timer", "2")
+		// Behind that turn, the duration stays as it was.
+		d.is(d.rewind("send"), "Running", "send(draft)")
+		d.after(55*time.Minute, "Running", "")
+		d.after(5*time.Minute, "2", "")
+	})
 }

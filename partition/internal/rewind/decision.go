@@ -27,6 +27,7 @@ type Decision struct {
 	Tries       *Tries // of an activity; see joinTries
 	notedKey    string // see [history.Note].Key
 	BeginsAgain bool   // it is a timer that starts from zero; see waits.go
+	resetIn     int64  // the episode of the last rewind that has done so; 0: none has
 	undecided   bool   // it is one that needs a decision
 
 	DecidedBy history.ExecutionID // unlike execution, a fork does not change it
@@ -38,7 +39,7 @@ type Decision struct {
 	Settled   bool                // the code gets its failure again; see keepSettled
 	timerName string              // see [history.Note]
 	refuses   bool                // likewise
-	readClock bool                // likewise
+	clockRead int64               // likewise
 	keyed     *keyedRequest       // of which it is an attempt
 	items     []history.Item
 

@@ -11,10 +11,17 @@ import (
 // chosenWay returns the way to what [history.Guard].From names. After an error, only its point counts.
 func (p *Past) chosenWay(o Options) (Way, error) {
 	s, err := p.pointOf(o.Guard)
-	if err != nil && len(p.stepsAt(o.Guard)) == 0 {
-		return Way{point: history.PointMissing}, err
-	} else if err != nil {
+	if err != nil && len(p.stepsAt(o.Guard)) > 0 {
 		return Way{}, err
+	} else if err != nil {
+		if name := p.runningActivity(); name != "" && o.Guard.Pick == history.PickRelease { // only its outcome names its release
+			return Way{}, Refuse(history.ObjectionFrom, "%q may be running in release %q; try again when the code has its outcome; or name the step with --from", name, o.Guard.From)
+		}
+		return Way{point: history.PointMissing}, err
+	}
+	failures, _ := p.failures()
+	if last := p.overcomeTries(p.wrapped(failures))[s[0]]; last != nil { // as for an activity, any try means the step
+		s = step{last}
 	}
 	w, ok := p.wayTo(s)
 	switch {
@@ -69,7 +76,7 @@ func (p *Past) stepsAt(g *history.Guard) []step {
 	}
 	failures, _ := p.failures()
 	overcome := p.overcomeTries(p.wrapped(failures)) // these stay failed
-	all = slices.DeleteFunc(all, func(s step) bool { return s.name() != g.From || overcome[s[0]] || s.whole().last() != s.last() })
+	all = slices.DeleteFunc(all, func(s step) bool { return s.name() != g.From || overcome[s[0]] != nil || s.whole().last() != s.last() })
 	failed := slices.DeleteFunc(slices.Clone(all), func(s step) bool {
 		w, ok := p.wayTo(s)
 		return !ok || w.anew
@@ -78,6 +85,20 @@ func (p *Past) stepsAt(g *history.Guard) []step {
 		return failed
 	}
 	return all
+}
+
+// runningActivity returns the name of an activity, local or not, for which a run that has not ended waits; or "".
+func (p *Past) runningActivity() string {
+	if p.End.Status.Ended() {
+		return ""
+	}
+	for _, d := range p.InDecidedOrder() {
+		if d.Body.Kind() == history.KindTaskScheduled && d.IsOpen(int64(len(p.Rows))) {
+			return d.Name()
+		}
+	}
+	_, name := p.openLocal()
+	return name
 }
 
 // hasRun reports whether a release has run an activity, local or not. A child has steps of its own.

@@ -53,6 +53,9 @@ func (p *Past) AddEpisode(events []history.Event) error {
 			p.Execution, p.deadline = b.ExecutionID, b.Deadline
 		case *history.ExecutionRewound:
 			p.addPause(row, e.Time)
+			if err := p.addResets(row, e); err != nil {
+				return err
+			}
 			p.wasRewound = p.wasRewound || b.Fork == ""
 			if p.Execution = b.Execution; b.Fork != "" {
 				p.Fork(row, p.Execution)
@@ -152,7 +155,7 @@ func (p *Past) addNote(e history.Event) error {
 		return nil
 	}
 	note, err := e.Note()
-	d.timerName, d.refuses, d.readClock, p.gaveUp = note.Timer, note.Refuses, note.ClockRead != 0, max(p.gaveUp, note.GaveUp)
+	d.timerName, d.refuses, d.clockRead, p.gaveUp = note.Timer, note.Refuses, note.ClockRead, max(p.gaveUp, note.GaveUp)
 	if note.Undo != nil {
 		p.AddUndo(d, note.Undo)
 	}

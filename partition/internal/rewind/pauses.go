@@ -30,14 +30,29 @@ func (p *Past) addPause(row int64, rewound time.Time) {
 	p.pauses = append(p.pauses, pause{row, p.Rows[row][0].Time.Sub(from)})
 }
 
-// StoodStill returns how long a timer has not run before the end: in pauses, and since its cancellation.
+// addResets sets [Decision].resetIn for the event of a rewind.
+func (p *Past) addResets(row int64, rewound history.Event) error {
+	note, err := rewound.Note()
+	for _, id := range note.Reset {
+		if d := p.Decisions[int32(id)]; d != nil {
+			d.resetIn = row
+		}
+	}
+	return err
+}
+
+// StoodStill returns how long a timer has not run before the end: until it last began from zero, in pauses, and since its
+// cancellation.
 func (p *Past) StoodStill(timer *Decision) (still time.Duration) {
 	last := int64(len(p.Rows) - 1)
 	if row := timer.CanceledRow; row >= 0 {
 		last, still = row, cmp.Or(p.Stopped, p.Rows[last][0].Time).Sub(p.Rows[row][0].Time)
 	}
+	if timer.resetIn > 0 {
+		still += p.Rows[timer.resetIn][0].Time.Sub(timer.Time)
+	}
 	for _, pause := range p.pauses {
-		if timer.Row < pause.row && pause.row <= last {
+		if max(timer.Row, timer.resetIn) < pause.row && pause.row <= last {
 			still += pause.length
 		}
 	}

@@ -32,6 +32,9 @@ func (w *Plan) Note() (n history.Note, err error) {
 				}
 				n.Removed = append(n.Removed, step)
 			}
+			if d := w.Past.Decisions[e.ID]; d != nil && !lost && !w.FailuresOnly && (d.BeginsAgain || d.resetIn >= w.Cut) {
+				n.Reset = append(n.Reset, history.TimerID(d.ID))
+			}
 			b, ok := e.Body.(*history.ExecutionRewound)
 			if !ok {
 				continue

@@ -11,10 +11,10 @@ import (
 // failed. The history does not name their first try, so a rewind knows a retry by its shape: a failure starts a
 // timer, and when that fires, the code decides the same again. All tries share one encoding of the input.
 
-// overcomeTries returns the failed tries of each child or call that has succeeded in the end. If the final error wraps one
-// of them, it was a loop, and the failures still matter.
-func (p *Past) overcomeTries(wrapped map[*Decision]bool) map[*Decision]bool {
-	earlier, found := p.earlierTries(), make(map[*Decision]bool)
+// overcomeTries returns the last try for each failed one of a child or call that has succeeded in the end. If the final error
+// wraps one of them, it was a loop, and the failures still matter.
+func (p *Past) overcomeTries(wrapped map[*Decision]bool) map[*Decision]*Decision {
+	earlier, found := p.earlierTries(), make(map[*Decision]*Decision)
 	for last := range earlier {
 		var failed []*Decision
 		for try := earlier[last]; try != nil && last.HasResult() && !last.Void; try = earlier[try] {
@@ -22,7 +22,7 @@ func (p *Past) overcomeTries(wrapped map[*Decision]bool) map[*Decision]bool {
 		}
 		if !slices.ContainsFunc(failed, func(d *Decision) bool { return wrapped[d] }) {
 			for _, d := range failed {
-				found[d] = true
+				found[d] = last
 			}
 		}
 	}

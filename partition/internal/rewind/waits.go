@@ -12,7 +12,8 @@ import (
 // history tells such a window from a plain sleep. So each wait that had not ended when the step began starts from zero.
 //
 // Code that computes a duration from the clock may mean a fixed time. The wait would then end at once if the code sets
-// it again, and too late if the rewind does. So such a wait needs a decision.
+// it again, and too late if the rewind does. So a wait needs a decision if the code has read the clock in its
+// episode, or in an earlier one that it takes again.
 
 // markWaits sets [Decision].BeginsAgain, and makes a step of each wait that the operator must see. The operator keeps a wait
 // as it is by its name, or by keeping the failure of a step that it has canceled.
@@ -27,12 +28,16 @@ func (w *Plan) markWaits() {
 			limits[w.Past.expired[max(d.CanceledRow, d.askedRow)]] = true
 		}
 	}
+	before := make([]int64, w.Cut+1) // the events before an episode
+	for row, events := range w.Past.Rows[:w.Cut] {
+		before[row+1] = before[row] + int64(len(events))
+	}
 	for _, d := range w.Past.Decisions {
 		timer, ok := d.Body.(*history.TimerCreated)
 		if !ok || timer.Step != nil || timer.FireAt.Equal(w.Past.deadline) || d.Row <= began && !d.IsOpen(began+1) {
 			continue
 		}
-		chosen, mayBeFixed := w.Guard.Chooses(history.Redo, d.ID, step{d}.name()), d.readClock || !notesClock
+		chosen, mayBeFixed := w.Guard.Chooses(history.Redo, d.ID, step{d}.name()), d.clockRead > before[min(d.Row, w.Cut)] || !notesClock
 		stays := limits[d] && d.Row >= ended || w.Guard.Has(history.KeepResult, step{d}.name())
 		d.BeginsAgain = d.BeginsAgain || chosen || !stays
 		d.undecided = mayBeFixed && !chosen && !stays && d != w.from
