@@ -67,9 +67,10 @@ func ReadFork(rows [][]byte, payloads []history.PayloadRow, of history.InstanceI
 			case *history.ExecutionCompleted:
 				return nil, fmt.Errorf("%w: the orchestration has ended there", history.ErrNotForkable)
 			}
-			f.past.Add(e, int64(i), "")
 		}
-		f.past.Rows = append(f.past.Rows, events)
+		if err := f.past.AddEpisode(events); err != nil {
+			return nil, fmt.Errorf("read episode %d for a fork: %w", i, err)
+		}
 	}
 	if f.started == nil {
 		return nil, fmt.Errorf("%w: the orchestration has not begun there", history.ErrNotForkable)

@@ -302,11 +302,9 @@ func (w *rewinding) resume(fx *Effects) error {
 				fx.Tasks[len(fx.Tasks)-1].Scheduled = nil
 			}
 		case *history.TimerCreated:
-			pause := w.pause
+			pause := w.pause + w.Past.StoodStill(d)
 			if d.BeginsAgain {
-				pause = max(pause, w.now.Sub(d.Time))
-			} else if !w.forked {
-				pause += w.Past.StoodStill(d)
+				pause = max(w.pause, w.now.Sub(d.Time))
 			}
 			createTimer(w, w.a, w.r, d.ID, &history.TimerCreated{FireAt: b.FireAt.Add(pause), Step: b.Step}, fx)
 		case *history.EntityOperationCalled:

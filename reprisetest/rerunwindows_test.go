@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 // earlyWindow begins its window a turn before it asks.
@@ -179,5 +181,20 @@ func TestRerunAsksAboutAWindowFromTheClockOfAnEarlierTurn(t *testing.T) {
 		d.is(d.rewind("send"), "Running", "send(draft)")
 		d.after(55*time.Minute, "Running", "")
 		d.after(5*time.Minute, "2", "")
+	})
+}
+
+func TestForkKeepsTheTimeThatARerunHasGivenAWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, earlyWindow)
+		d.is(d.start(), "Running", "pay(a) ask(q)")
+		d.after(time.Hour, "2", "send(2)")
+		d.is(d.rewind("ask ignore send"), "Running", "ask(q)")
+		in, err := d.Client().Status(t.Context(), "order")
+		succeeds(t, err)
+		_, err = d.Client().ForkWith(t.Context(), "order", int(in.HistoryEvents), client.ForkOptions{Undone: history.Undone("").AllowRepeats()})
+		d.is(err, "Running", "")
+		d.after(55*time.Minute, "Running", "")
+		d.after(5*time.Minute, "4", "send(4) send(4)")
 	})
 }
