@@ -101,7 +101,8 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 	if err != nil {
 		return nil, err
 	}
-	t, lines := &history.Plan{Guarded: true, Stage: stage}, rewind.NewLines(marks, g.choices)
+	t, claims := &history.Plan{Guarded: true, Stage: stage}, g.claims.Clone()
+	claims.Recount(marks, g.choices)
 	unclaimed := make(map[string]int)
 	for i, m := range marks {
 		if m.MustBeClaimed(g.choices) {
@@ -109,7 +110,7 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 		}
 	}
 	for _, m := range later { // a decision for their name reaches them, too
-		t.Steps = append(t.Steps, lines.Held(m, false))
+		t.Steps = append(t.Steps, claims.Describe(m, g.choices, false))
 	}
 	if stage == history.PlanParked {
 		if held, err = g.showPairs(t, held, unclaimed); err != nil {
@@ -119,7 +120,7 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 	for _, h := range held {
 		m := *h.Mark
 		m.Again = m.Again || overtaken[h.id] // a new step then takes the decisions for a failed one
-		t.Steps, marks = append(t.Steps, lines.Held(h.Mark, overtaken[h.id])), append(marks, &m)
+		t.Steps, marks = append(t.Steps, claims.Describe(h.Mark, g.choices, overtaken[h.id])), append(marks, &m)
 	}
 	slices.SortStableFunc(t.Steps, func(x, y history.PlannedStep) int { return cmp.Compare(uint32(x.Number), uint32(y.Number)) }) // new ones last
 	t.Unused = rewind.UnusedDecisions(more, marks)

@@ -230,7 +230,7 @@ func (g *guarded) overtaken(all []heldStep) (map[int32]bool, error) {
 
 // holds reports whether a step must wait. A new one may be the fallback of one that is overtaken.
 func (g *guarded) holds(m *rewind.Mark) bool {
-	return g.claims.Holds(m, g.choices) || g.undecided && !m.Again
+	return g.claims.Awaited(m, g.choices) != nil || g.undecided && !m.Again
 }
 
 // findLocal finds the mark of the next local activity, if the turn has paused before one that must be allowed.

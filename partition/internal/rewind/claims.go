@@ -2,7 +2,7 @@ package rewind
 
 import (
 	"bytes"
-	"math/big"
+	"math/bits"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -28,6 +28,7 @@ type Claims struct {
 	base      int32
 	earlier   int
 	replies   []byte // like unclaimed
+	anEarlier int32  // the number of one of the earlier steps, for a plan; it is not stored
 	// compresses is set if long sets may be stored in compressed form, which needs [history.RerunLevel].
 	compresses bool
 
@@ -147,7 +148,7 @@ func (c *Claims) Recount(marks []*Mark, g *history.Guard) {
 		case c.Knows(m):
 			numbers = append(numbers, m.Step.Number)
 		default:
-			c.earlier++
+			c.earlier, c.anEarlier = c.earlier+1, m.Step.Number
 		}
 	}
 	if all := slices.Concat(numbers, replies); len(all) > 0 {
@@ -224,20 +225,32 @@ func (c *Claims) Ask(m *Mark) {
 // Wake notes that the code gets a timer or a message. last is its last decision so far.
 func (c *Claims) Wake(last int32) { c.wokenAt = last }
 
-// Holds reports whether a step must wait for unclaimed ones.
-func (c *Claims) Holds(m *Mark, g *history.Guard) bool {
-	switch {
-	case m.Again && m.Has(history.RunAgain, g):
-		return false
-	case c.awaitsReply(m):
-		return true
-	case c.earlier > 0 && !m.passesEarlier():
-		return true
-	case len(c.unclaimed) == 0:
-		return false
-	case !c.Knows(m):
-		return true
+// Awaited returns the number of an unclaimed step or reply for which a step must wait, or nil.
+func (c *Claims) Awaited(m *Mark, g *history.Guard) *int32 {
+	if m.Again && m.Has(history.RunAgain, g) {
+		return nil
 	}
-	set := new(big.Int).SetBytes(c.unclaimed)
-	return c.base+int32(set.TrailingZeroBits()) < m.Step.Number || c.base+int32(set.BitLen())-1 >= m.after
+	step := c.firstIn(c.unclaimed, c.base)
+	if step != nil && c.Knows(m) && *step >= m.Step.Number {
+		step = c.firstIn(c.unclaimed, m.after)
+	}
+	switch reply := c.firstIn(c.replies, c.base); {
+	case step != nil:
+		return step
+	case c.earlier > 0 && !m.passesEarlier():
+		return new(c.anEarlier)
+	case reply != nil && (!m.Again || !c.Knows(m) || *reply < m.Step.Number):
+		return reply
+	}
+	return nil
+}
+
+// firstIn returns the lowest number in a set that is not below from, or nil.
+func (c *Claims) firstIn(set []byte, from int32) *int32 {
+	for bit := max(int(from)-int(c.base), 0); bit/8 < len(set); bit += 8 - bit%8 {
+		if rest := set[len(set)-1-bit/8] >> (bit % 8); rest != 0 {
+			return new(c.base + int32(bit+bits.TrailingZeros8(rest)))
+		}
+	}
+	return nil
 }

@@ -1,7 +1,6 @@
 package rewind
 
 import (
-	"math/big"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -48,8 +47,3 @@ func (m *Mark) isReply() bool { return m.Step.Kind == history.StepReply }
 
 // OwesReplies reports whether any of this rewind are unclaimed.
 func (c *Claims) OwesReplies() bool { return len(c.replies) > 0 }
-
-// awaitsReply reports whether a step must wait for an unclaimed reply.
-func (c *Claims) awaitsReply(m *Mark) bool {
-	return c.OwesReplies() && (!m.Again || !c.Knows(m) || c.base+int32(new(big.Int).SetBytes(c.replies).TrailingZeroBits()) < m.Step.Number)
-}

@@ -26,7 +26,9 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	for _, r := range w.Replies {
 		marks = append(marks, r.Mark)
 	}
-	waits, undos := NewLines(append(marks, w.earlier...), w.Guard), w.Past.undosByStep()
+	marks = append(marks, w.earlier...)
+	claims, undos := newClaims(w.identity()), w.Past.undosByStep()
+	claims.Recount(marks, w.Guard)
 	for i, s := range w.steps {
 		m, d := marks[i], s.last()
 		if m.Step.Kind == history.StepWait && backOffs[d.Row] && d != w.from && !d.undecided {
@@ -41,7 +43,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 		case s.first().repeats != "" && !w.Choice.AllowsRepeats():
 			line.Fate, line.Reason = history.FateDecide, s.first().repeats
 		case m.Again && w.reruns(s) && !m.KeepsFailure(w.Guard) && !m.IsForgottenUndo():
-			if line = waits.Held(m, m.NeedsDecision(w.Guard)); !t.Guarded && line.Reason != history.ReasonSentAgain {
+			if line = claims.Describe(m, w.Guard, m.NeedsDecision(w.Guard)); !t.Guarded && line.Reason != history.ReasonSentAgain {
 				line.Reason = history.ReasonNewKey
 			}
 		case d.undecided:
@@ -71,7 +73,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 			t.Steps = append(t.Steps, m.Unclaimed())
 		}
 	}
-	t.Unused = UnusedDecisions(w.Guard, append(marks, w.earlier...))
+	t.Unused = UnusedDecisions(w.Guard, marks)
 	w.addMessages(t)
 	children, unused := w.askAboutChildren(t.Unused)
 	t.Steps, t.Unused = append(t.Steps, children...), unused
@@ -106,34 +108,6 @@ func whyUnchanged(before history.StepOutcome) history.StepReason {
 	return history.ReasonStaysFailed
 }
 
-// Lines describes the steps that wait for each other.
-type Lines struct {
-	guard   *history.Guard
-	numbers []int32 // of the unclaimed steps, sorted
-	reply   *int32  // of the first unclaimed reply
-	earlier *int32  // of one from an earlier rewind
-}
-
-// NewLines takes the marks of the steps for which the code has not asked yet.
-func NewLines(marks []*Mark, g *history.Guard) *Lines {
-	l := &Lines{guard: g}
-	for _, m := range marks {
-		switch {
-		case !m.MustBeClaimed(g):
-		case m.rewind == 0:
-			l.earlier = &m.Step.Number
-		case m.isReply():
-			if l.reply == nil || m.Step.Number < *l.reply {
-				l.reply = &m.Step.Number
-			}
-		default:
-			l.numbers = append(l.numbers, m.Step.Number)
-		}
-	}
-	slices.Sort(l.numbers)
-	return l
-}
-
 // Unclaimed describes a step that is in force.
 func (m *Mark) Unclaimed() history.PlannedStep {
 	line := *m.Step
@@ -141,32 +115,14 @@ func (m *Mark) Unclaimed() history.PlannedStep {
 	return line
 }
 
-// Held describes a step that runs again, or is new.
-func (l *Lines) Held(m *Mark, overtaken bool) history.PlannedStep {
+// Describe returns the line of a step that runs again, or is new. Call [Claims.Recount] first.
+func (c *Claims) Describe(m *Mark, g *history.Guard, overtaken bool) history.PlannedStep {
 	line := *m.Step
-	line.Fate, line.Reason = history.FateRun, m.whyRun()
-	if m.KeepsFailure(l.guard) {
+	if m.KeepsFailure(g) {
 		line.Fate, line.Reason = history.FateKeep, history.ReasonStaysFailed
 		return line
 	}
-	if m.Again && m.Has(history.RunAgain, l.guard) {
-		return line
-	}
-	i := 0
-	if len(l.numbers) > 0 && l.numbers[0] >= line.Number {
-		i, _ = slices.BinarySearch(l.numbers, m.after)
-	}
-	if i < len(l.numbers) && l.numbers[i] == line.Number {
-		i++
-	}
-	if i < len(l.numbers) {
-		line.Awaits = new(l.numbers[i])
-	} else if !m.passesEarlier() {
-		line.Awaits = l.earlier
-	}
-	if line.Awaits == nil && l.reply != nil && (!m.Again || *l.reply < line.Number) {
-		line.Awaits = l.reply
-	}
+	line.Fate, line.Reason, line.Awaits = history.FateRun, m.whyRun(), c.Awaited(m, g)
 	if overtaken {
 		line.Fate, line.Reason, line.Awaits = history.FateDecide, history.ReasonOvertaken, nil
 	}
