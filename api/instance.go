@@ -92,7 +92,7 @@ type Instance struct {
 	// Release has run the orchestrator last. OtherReleases have run earlier turns, attempts or children.
 	Release       string   `msgpack:",omitempty"`
 	OtherReleases []string `msgpack:",omitempty"`
-	// BelowSaga is set if release 0.6 has noted a saga above the instance. Only that release reads it.
+	// BelowSaga tells release 0.6 that a saga above the instance may have undone steps. It is set for each child.
 	BelowSaga bool `msgpack:",omitempty"`
 	// Queue is where the run needs a place, without the limits. Nil: nowhere.
 	Queue *history.QueueEntry `msgpack:",omitempty"`

@@ -25,7 +25,7 @@ func ForecastAnew(s Reader, a Address, r *Record, action history.Action, o Rewin
 	if f.MoreChildren = len(anew.Children) - len(f.Children); action != history.Fork {
 		return f, err
 	}
-	f.Undone, f.Shared, f.InSaga = rewind.UndoneSteps(a.ID, plan.Undone), anew.Shared, r.hasSaga || r.BelowSaga || len(p.Undos) > 0
+	f.Undone, f.Shared, f.InSaga = rewind.UndoneSteps(a.ID, plan.Undone), anew.Shared, len(p.Undos) > 0
 	f.NeedsNotes = (r.Status == history.Failed || r.Status == history.Canceled) && p.MayLackNotes() && p.ActedSince(plan.Cut)
 	for _, events := range p.Rows[:plan.Cut] {
 		f.Events += int64(len(events))

@@ -147,7 +147,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		}
 	}
 	var start history.Body = started
-	note := history.Note{QueueAge: decided.QueueAge, Unclear: child.Unclear}
+	note := history.Note{InSaga: !started.Detached(), QueueAge: decided.QueueAge, Unclear: child.Unclear}
 	if decided.Once && fx.again == nil {
 		note.Run = r.StartedAs().Short()
 	}
@@ -164,7 +164,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
-	if len(note.Ancestors) > 0 || note.Undone != "" || note.QueueAge != 0 || note.Run != 0 || note.Caller != 0 || note.Unclear != "" || note.Guard != nil || note.Generated {
+	if len(note.Ancestors) > 0 || note.InSaga || note.Undone != "" || note.QueueAge != 0 || note.Run != 0 || note.Caller != 0 || note.Unclear != "" || note.Guard != nil || note.Generated {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)

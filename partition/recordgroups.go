@@ -173,7 +173,8 @@ type Lineage struct {
 
 // Rules says which rules apply to the history, and what the code that runs it can do.
 type Rules struct {
-	// Only release 0.6 sets hasSaga, once the history shows a saga, and BelowSaga, for the descendants of such a run.
+	// Only release 0.6 reads these. It sets hasSaga once the history shows a saga. With BelowSaga, it does not rewind a child
+	// unasked if the history above is gone. This release tracks no sagas, so each child gets that while 0.6 may come back.
 	hasSaga, BelowSaga bool
 	// Edition is the number of the rules that the history records; 0: none. See oldrules.go.
 	Edition int

@@ -119,6 +119,7 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 	if dl.keepsUnhandled() {
 		in.record.Ancestors = note.Ancestors
 	}
+	in.record.BelowSaga = !started.Detached() && dl.cfg.formatLevel() < history.RerunLevel
 	in.record.Caller, m.Event.Extra = note.Caller, seed
 	if note.Asked { // the answer of the owner follows on this lane
 		return dl.episodes.enqueue(in, m, &history.QueueMessage{Ticket: history.Ticket{Run: started.ExecutionID}, Age: note.QueueAge}, true)
