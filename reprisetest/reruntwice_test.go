@@ -85,6 +85,7 @@ func TestRepeatedCopyDoesNotActAgain(t *testing.T) {
 				}
 				_, _, err := d.Client().StartJob(t.Context(), client.Filter{IDPrefix: "order"}, client.Change{Action: history.Restart, NewIDs: true})
 				d.is(err, "Failed", "")
+				d.refuses("", "forked before", "Failed")
 			})
 		})
 	}

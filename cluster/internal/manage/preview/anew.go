@@ -89,8 +89,7 @@ func (t *rewoundTree) addRestartedChild(ctx context.Context, req api.ForecastReq
 		t.refuse(where+strings.TrimPrefix(f.Obstacle, notRewindable), objectionsOf(f.Rewind)...)
 	}
 	t.plan.addChild(f.Rewind.Plan)
-	t.addRewound(f, false)
-	return nil
+	return t.addRewound(ctx, f, false)
 }
 
 // consequencesAnew describes a restart or a fork that is not refused.
@@ -131,10 +130,9 @@ func (t *rewoundTree) checkCopy(ctx context.Context, ref api.InstanceRef) error 
 	if t.choice.AllowsRepeats() {
 		return nil
 	}
-	ref.ID = CopyID(ref.ID)
-	taken, err := t.isTaken(ctx, ref)
+	taken, err := t.isTaken(ctx, api.InstanceRef{Hub: ref.Hub, ID: CopyID(ref.ID)})
 	if taken {
-		t.refuse(fmt.Sprintf("it was restarted or forked before, as %q, so its work would be done twice; %s", ref.ID, history.RepeatsAdvice), history.ObjectionRepeats)
+		t.refuse(fmt.Sprintf("%q was restarted or forked before, as %q, so its work would be done twice; %s", ref.ID, CopyID(ref.ID), history.RepeatsAdvice), history.ObjectionRepeats)
 	}
 	return err
 }

@@ -222,11 +222,11 @@ func (t *rewoundTree) addRoot(ctx context.Context, found *api.RewindFindings, f 
 	if f.Obstacle != "" {
 		t.refuse(f.Obstacle, objectionsOf(f.Rewind)...)
 	}
-	if t.addRewound(f, false); t.action == history.Rewind {
-		return nil
+	if err := t.addRewound(ctx, f, false); err != nil || t.action == history.Rewind {
+		return err
 	}
 	ref := f.Instance.Ref
-	return errors.Join(t.checkCopy(ctx, ref), t.checkShared(ctx, f), t.checkChosenIDs(ctx, ref, t.as != ref.ID, f.Rewind.Children))
+	return errors.Join(t.checkShared(ctx, f), t.checkChosenIDs(ctx, ref, t.as != ref.ID, f.Rewind.Children))
 }
 
 // checkKeptResults refuses to repeat a step that the operator has meant to keep. If another step with its name has a
@@ -378,8 +378,7 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req api.ForecastReques
 	}
 	t.out.Reached = append(t.out.Reached, id)
 	t.plan.addChild(f.Rewind.Plan)
-	t.addRewound(f, req.Child.Conditional)
-	return nil
+	return t.addRewound(ctx, f, req.Child.Conditional)
 }
 
 // objectionsOf returns the codes of a forecast. That of an instance whose status allows no rewind has no plan.
@@ -397,7 +396,8 @@ func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
 	}
 }
 
-func (t *rewoundTree) addRewound(f api.Forecast, conditional bool) {
+// addRewound adds a run that does work again.
+func (t *rewoundTree) addRewound(ctx context.Context, f api.Forecast, conditional bool) error {
 	one, sum := f.Rewind, &t.sum
 	t.events += f.Instance.HistoryEvents
 	if f.Instance.HasDroppedEvents {
@@ -419,4 +419,5 @@ func (t *rewoundTree) addRewound(f api.Forecast, conditional bool) {
 			t.lastPoint = len(sum.Children)
 		}
 	}
+	return t.checkCopy(ctx, f.Instance.Ref)
 }

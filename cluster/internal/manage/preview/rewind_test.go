@@ -13,6 +13,10 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
+func noRun(context.Context, api.StatusRequest) (api.Instance, error) {
+	return api.Instance{}, api.ErrNotFound
+}
+
 func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
 	for events, wantReads := range map[int64]int{1: history.MaxWantedChildren, maxEvents / 200: 199} {
 		f := api.Forecast{
@@ -20,7 +24,7 @@ func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
 			Rewind:   history.RewindForecast{Activities: 1, Reruns: make([]history.Rerun, 1), Children: make([]history.WantedChild, 2)},
 		}
 		reads := 0
-		p, err := Rewind(t.Context(), f, "", nil, Source{Forecast: func(context.Context, api.ForecastRequest) (api.Forecast, error) {
+		p, err := Rewind(t.Context(), f, "", nil, Source{Status: noRun, Forecast: func(context.Context, api.ForecastRequest) (api.Forecast, error) {
 			reads++
 			return f, nil
 		}})
@@ -64,6 +68,7 @@ func TestWhatAChildMeansForThePlan(t *testing.T) {
 		"at most once": {with(history.ObjectionRepeats), nil, "rewound [repeats] []"},
 	} {
 		p, err := Rewind(t.Context(), failed("root", history.Plan{}, "child"), "", nil, Source{
+			Status:       noRun,
 			Forecast:     func(context.Context, api.ForecastRequest) (api.Forecast, error) { return c.child, c.err },
 			Displacement: func(context.Context, api.Instance, history.QueueAge) (string, error) { return "too late", nil },
 		})
@@ -86,6 +91,7 @@ func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
 	}})
 	for given, want := range map[*history.Guard]*history.Guard{nil: {}, {From: "3", Decisions: both}: {Decisions: both}} {
 		p, err := Rewind(t.Context(), root, "", given, Source{
+			Status: noRun,
 			Forecast: func(_ context.Context, req api.ForecastRequest) (api.Forecast, error) {
 				if !reflect.DeepEqual(req.Guard, want) {
 					t.Errorf("the child gets %+v, want %+v", req.Guard, want)
@@ -106,7 +112,7 @@ func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
 func TestRefusalOutlastsAChildThatDoesNotAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root := failed("root", history.Plan{Objections: []history.Objection{history.ObjectionImpossible}}, "child")
-		p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(ctx context.Context, _ api.ForecastRequest) (api.Forecast, error) {
+		p, err := Rewind(t.Context(), root, "", nil, Source{Status: noRun, Forecast: func(ctx context.Context, _ api.ForecastRequest) (api.Forecast, error) {
 			<-ctx.Done()
 			return api.Forecast{}, ctx.Err()
 		}})
@@ -123,7 +129,7 @@ func TestRefusalNamesAllThatRepeatsWouldOverrule(t *testing.T) {
 		return f
 	}
 	root := objecting("root", history.ObjectionRepeats, "a", "b", "c", "d", "e", "f", "g")
-	p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(_ context.Context, req api.ForecastRequest) (api.Forecast, error) {
+	p, err := Rewind(t.Context(), root, "", nil, Source{Status: noRun, Forecast: func(_ context.Context, req api.ForecastRequest) (api.Forecast, error) {
 		f := objecting(req.Instance.ID, history.ObjectionRepeats)
 		f.Rewind.Uncancels = req.Instance.ID == "a"
 		return f, nil
@@ -135,5 +141,22 @@ func TestRefusalNamesAllThatRepeatsWouldOverrule(t *testing.T) {
 		if !strings.Contains(p.Found.Refusal, want) || !strings.Contains(p.Refusal, want[1:]) {
 			t.Errorf("%q is missing in %q", want, p.Found.Refusal)
 		}
+	}
+}
+
+func TestRewindSeesTheCopyOfAChild(t *testing.T) {
+	p, err := Rewind(t.Context(), failed("root", history.Plan{}, "child"), "", nil, Source{
+		Forecast: func(context.Context, api.ForecastRequest) (api.Forecast, error) {
+			return failed("child", history.Plan{}), nil
+		},
+		Status: func(ctx context.Context, req api.StatusRequest) (api.Instance, error) {
+			if req.Instance.ID == CopyID("child") {
+				return api.Instance{}, nil
+			}
+			return noRun(ctx, req)
+		},
+	})
+	if err != nil || !p.Plan.Has(history.ObjectionRepeats) || !strings.Contains(p.Refusal, `"child" was restarted or forked`) {
+		t.Errorf("%q, %v", p.Refusal, err)
 	}
 }
