@@ -22,7 +22,8 @@ type Note struct {
 	// Strays is set on the outcome of a sub-orchestration. It is also set on the success of an activity
 	// whose earlier attempt may still run.
 	Strays []Stray
-	// InSaga is set on the start of a child if a saga has begun a step before. Only release 0.6 reads it.
+	// InSaga is set on the decision for a child if a saga has begun a step before, and on the message that starts any
+	// awaited child. Only release 0.6 reads it.
 	InSaga bool
 	// QueueAge is set on the failure of a child in a queue, and on the decision that retries it.
 	QueueAge QueueAge
