@@ -96,7 +96,7 @@ func (s *search) start(ctx context.Context, f api.Forecast) (api.ForecastRequest
 	case top.Ref.ID != named && (!slices.Contains(s.chosen, named) || p == nil && f.Obstacle == ""):
 		return refuse("", history.ObjectionParent, "the history of %q does not lead to it any more; rewind it alone", top.Ref.ID)
 	case p != nil:
-		req.Guard, req.Found.Execution, req.Found.Below = p.Guard(s.guard), p.Execution, p.Below
+		req.Guard, req.Found.Below = p.Guard(s.guard), p.Below
 		if s.from.Job != nil && (s.guard.WithParents || len(p.Below) > 0) {
 			req.Found.Job = s.from.Job.ID
 		}
@@ -162,6 +162,9 @@ func (s *search) mayLeadToChosen(c history.WantedChild) bool {
 // pointIn returns how a run goes back; nil: it does not. passed is set if its parent has passed the point down.
 func (s *search) pointIn(ctx context.Context, f api.Forecast, passed bool) (*history.ChildPoint, error) {
 	p := &history.ChildPoint{Instance: f.Instance.Ref.ID, Execution: f.Instance.Execution}
+	if i := slices.IndexFunc(s.line, func(in api.Instance) bool { return in.Ref == f.Instance.Ref }); i >= 0 {
+		p.Execution = s.line[i].Execution // the checks for a repeated request rely on that reading, so a rewind since must void the plan
+	}
 	meant, err := s.chooses(ctx, &f.Instance)
 	if err != nil {
 		return nil, err
