@@ -117,7 +117,7 @@ func Ways(given history.Change, run history.InstanceID, p *history.Plan) (all []
 			from("from step "+number, fromText(s), number, "")
 		}
 	}
-	if p.Has(history.ObjectionFrom) && p.Point != history.PointMissing && g.From != "" && g.Pick == "" {
+	if p.Has(history.ObjectionFrom) && p.Point != history.PointMissing && g.From != "" && g.Pick == "" && !isOnlyStep(g.From, run, p) {
 		for _, pick := range []history.Pick{history.PickFirst, history.PickLast} {
 			from(fmt.Sprintf("from the %s call", pick), fmt.Sprintf("Go back to the %s step that is called %q", pick, g.From), g.From, pick)
 		}
@@ -146,11 +146,10 @@ var safestFirst = []history.Choice{history.KeepFailure, history.KeepResult, hist
 // Decisions returns a way for each decision that would change a plan, at the first step to which it applies.
 func Decisions(given history.Change, run history.InstanceID, p *history.Plan) (all []Way) {
 	offered := given.Guard
-	// A message must be decided first. Beside it, the offer to ignore a payment would look like another way to do that.
-	forMessage := slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonMessage })
+	urgent := slices.ContainsFunc(p.Steps, comesFirst)
 	for _, choice := range safestFirst {
 		for i, s := range p.Steps {
-			if forMessage && s.Reason != history.ReasonMessage && s.Reason != history.ReasonOvertaken && s.Kind != history.StepWait {
+			if urgent && !comesFirst(s) && s.Reason != history.ReasonOvertaken && s.Kind != history.StepWait {
 				continue
 			}
 			applies := slices.Contains(s.Choices, choice) || choice == history.KeepFailure && s.Reason == history.ReasonAtMostOnce
@@ -164,6 +163,18 @@ func Decisions(given history.Change, run history.InstanceID, p *history.Plan) (a
 		}
 	}
 	return all
+}
+
+// comesFirst reports whether only a decision about this step overcomes the refusal. Beside it, the offer to ignore a payment
+// would look like another way to do that.
+func comesFirst(s history.PlannedStep) bool {
+	return s.Reason == history.ReasonMessage || s.Reason == history.ReasonActed && len(s.Choices) > 0
+}
+
+// isOnlyStep reports whether a run is known to have exactly one step with a name.
+func isOnlyStep(name string, run history.InstanceID, p *history.Plan) bool {
+	named := slices.DeleteFunc(slices.Clone(p.Steps), func(s history.PlannedStep) bool { return s.Name != name })
+	return run != "" && p.MoreSteps == 0 && len(named) == 1 && named[0].Instance == run
 }
 
 // nameOf returns what a decision calls a step; "" if nothing names it safely. A name would also redo a call that is in

@@ -1,6 +1,7 @@
 package rewindways
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,8 @@ func TestWaysAddOneChoice(t *testing.T) {
 		{"--allow-repeats; --keep-failure pay", "", []history.Objection{"repeats"}, []history.PlannedStep{step("run", 4, once), step("child", 1, once)}},
 		{"--allow-repeats; --keep-failure 4", "", []history.Objection{"repeats"}, []history.PlannedStep{step("run", 4, once), step("run", 5, history.ReasonSameKey)}},
 		{"--redo pay", "", []history.Objection{"decision"}, []history.PlannedStep{step("run", 4, unread, history.Redo)}},
+		// A repeated command: to ignore the later payment would not help.
+		{"--redo pay", "", []history.Objection{"decision"}, []history.PlannedStep{step("run", 4, history.ReasonActed, history.Redo), step("run", 5, history.ReasonUnclaimed, history.Ignore)}},
 		// The name would also redo the payment that is in force.
 		{"--redo 4", "", []history.Objection{"decision"}, []history.PlannedStep{step("run", 4, unread, history.Redo), step("run", 5, kept)}},
 		{"", "", []history.Objection{"decision"}, []history.PlannedStep{step("child", 4, unread, history.Redo), step("run", 5, kept)}},
@@ -45,6 +48,16 @@ func TestWaysAddOneChoice(t *testing.T) {
 		}
 		if strings.Join(got, "; ") != c.want {
 			t.Errorf("%v: got %q, want %q", c.objections, got, c.want)
+		}
+	}
+}
+
+func TestFirstAndLastNeedSeveralSteps(t *testing.T) {
+	ask := history.PlannedStep{Instance: "run", Name: "ask", Before: history.WasCompleted}
+	for _, c := range []struct{ listed, more, ways int }{{1, 0, 0}, {2, 0, 2}, {1, 1, 2}} {
+		p := &history.Plan{Objections: []history.Objection{history.ObjectionFrom}, Steps: slices.Repeat([]history.PlannedStep{ask}, c.listed), MoreSteps: c.more}
+		if ways := All(history.Change{Guard: &history.Guard{From: "ask"}}, "run", p); len(ways) != c.ways {
+			t.Errorf("%+v: got %v", c, ways)
 		}
 	}
 }
