@@ -27,8 +27,10 @@ func (p *Past) chosenWay(o Options) (Way, error) {
 	switch {
 	case len(o.Held) > 0:
 		return Way{}, Refuse(history.ObjectionFrom, "it holds work back after a rewind, so it can only go on from there")
+	case !ok && w.from != nil:
+		return Way{}, Refuse(history.ObjectionFrom, "it is a fork, and its original has asked for step %d; fork it from that step instead", s.number())
 	case !ok:
-		return Way{}, Refuse(history.ObjectionFrom, "step %d is its deadline, or from before its fork; restart it instead", s.number())
+		return Way{}, Refuse(history.ObjectionFrom, "step %d is its deadline, or a wait that has not expired; name another step; or restart it", s.number())
 	case w.anew && o.FailuresOnly:
 		return Way{}, ErrOnlyFailures
 	case w.anew && s.whole().completed():
