@@ -39,7 +39,7 @@ func (x *Execution) noteWaking(e history.Event) {
 	case kind == history.KindOrchestratorStarted:
 		x.kept.decisions.returnedUntil = x.position + x.noteOf(e).Returned
 	case x.position <= x.kept.decisions.returnedUntil:
-		x.kept.decisions.again = true
+		x.kept.decisions.again = !x.noteOf(e).Unseen
 	case kind == history.KindEntityLockGranted, kind == history.KindPlaceGranted: // the code needs a new one to claim its steps
 		x.kept.decisions.again = x.locals.approval.required
 	case !isUnnoticed(e):

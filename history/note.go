@@ -80,6 +80,8 @@ type Note struct {
 	// either has woken. Both are only set if the rewind has kept items of streams.
 	Returned int
 	Again    bool
+	// Unseen is set instead of Again on an outcome that had arrived before the rewind, but not reached the code.
+	Unseen bool
 	// Unlisted is set on a [TaskScheduled] that the leader does not add to the steps to check at a forced end: its effect
 	// does not matter, or [Episode].InForce only counts it.
 	Unlisted bool
@@ -291,7 +293,7 @@ func (n Note) Extra() []byte {
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
 		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly, len(n.Ancestors) > 0,
-		len(n.Overtaken) > 0, n.KeyRead, n.Point != nil, len(n.Reset) > 0))
+		len(n.Overtaken) > 0, n.KeyRead, n.Point != nil, len(n.Reset) > 0, n.Unseen))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -348,6 +350,7 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.KeyRead)
 	pointer(c, &n.Point)
 	list(c, &n.Reset)
+	c.Bool(&n.Unseen)
 }
 
 // bodyField stores a body that may be nil.

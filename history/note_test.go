@@ -63,6 +63,7 @@ func TestGoldenNotesOfEvents(t *testing.T) {
 		"a2bb18340100dc002fc0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c29090c3":                                                     {KeyRead: true},
 		"a2bb184e0100dc0030c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c29090c294a163a16593a16790a56368696c649194a167a16692a1339090": {Point: &ChildPoint{Instance: "c", Execution: "e", Own: Guard{From: "g", Pick: PickChild}, Below: []ChildPoint{{Instance: "g", Execution: "f", Own: Guard{From: "3"}}}}},
 		"a2bb18380100dc0031c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c29090c2c0919103":                                             {Reset: []TimerID{3}},
+		"a2bb18370100dc0032c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c29090c2c090c3":                                               {Unseen: true},
 		"a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174":                                                                                                                       {Timer: "t"},
 	} {
 		e := Event{Extra: note.Extra()}

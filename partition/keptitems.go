@@ -113,9 +113,32 @@ func markAgain(e *history.Event, hasItems bool) error {
 	if !hasItems {
 		return nil
 	}
+	return changeNote(e, func(n *history.Note) { n.Again = !n.Unseen })
+}
+
+// markUnseen tells the outcomes that the code has had from those that have only arrived. What it publishes for the
+// latter is new, even if it has published an equal item for an earlier result of the step.
+func (w *rewinding) markUnseen() error {
+	for _, d := range w.Past.Decisions {
+		if !w.hasItems || d.Outcome == nil || d.OutcomeRow < w.Cut {
+			continue
+		}
+		d.Outcome = new(*d.Outcome)
+		err := changeNote(d.Outcome, func(n *history.Note) {
+			n.Again = n.Again || d.OutcomeRow < w.r.Episodes
+			n.Unseen = !n.Again
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func changeNote(e *history.Event, change func(*history.Note)) error {
 	note, err := e.Note()
 	others := bytes.TrimPrefix(e.Extra, note.Extra())
-	note.Again = true
+	change(&note)
 	e.Extra = append(note.Extra(), others...)
 	return err
 }

@@ -65,7 +65,7 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 	}
 	if !o.BelowRerunLevel {
 		fx.since = now // which needs the same format level
-		if err := w.keepExecution(); err != nil {
+		if err := cmp.Or(w.keepExecution(), w.markUnseen()); err != nil {
 			return fx, err
 		}
 		last := &r.Earlier[len(r.Earlier)-1]

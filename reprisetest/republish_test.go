@@ -342,3 +342,35 @@ func TestTooManyItemsNeedRepeats(t *testing.T) {
 		}
 	})
 }
+
+// The new result of a redone step waits in the inbox when the run is rewound again. Its item equals that of the old result.
+func TestItemOfAResultThatTheCodeHasNotGot(t *testing.T) {
+	for _, terminates := range []bool{false, true} {
+		bothWays(t, func(t *testing.T, start starter) {
+			n := openNewsroom(t, start, func(n *newsroom, o *reprise.Orchestration, _ int) error {
+				if _, err := reservePage.Call(o, 0); err != nil {
+					return err
+				}
+				return n.tell(o, 5)
+			})
+			c, ctx := n.Client(), t.Context()
+			if got := n.read("desk"); got != "5" {
+				t.Fatalf("got %q", got)
+			}
+			succeeds(t, c.RewindWith(ctx, "desk", client.RewindOptions{Guard: backTo("research")}))
+			time.Sleep(time.Second) // simulated; the step runs
+			succeeds(t, c.Suspend(ctx, "desk", ""))
+			time.Sleep(time.Minute) // it ends
+			if terminates {
+				succeeds(t, c.Terminate(ctx, "desk", nil))
+			}
+			succeeds(t, c.RewindWith(ctx, "desk", client.RewindOptions{Guard: backTo("reserve"), Undone: history.Undone("").AllowRepeats()}))
+			if !terminates {
+				succeeds(t, c.Resume(ctx, "desk", ""))
+			}
+			if got := n.read("desk"); got != "5 5" {
+				t.Errorf("got %q, want an item for each result", got)
+			}
+		})
+	}
+}

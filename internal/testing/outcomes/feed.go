@@ -146,13 +146,6 @@ func (j judge) published(r run, s Step, saw *sight) {
 	// A restart begins with empty streams, but with the input of the last execution, which reports the earlier steps.
 	inherited := slices.Contains(j.repairs, Restart) && r.job.Seen[s.Path] != nil && saw.To.Before(r.Created)
 	missed := saw.Announced && results[string(saw.Receipt)] == 0 && !forked && !inherited
-	// A further rewind makes the new result of a redone step an old one. If it first wakes the code then, its plain item
-	// counts as a repetition.
-	for _, f := range slices.Concat(j.effects, j.writtenOff) {
-		if results[string(f.receipt)] > 0 && 0 < f.life && f.life < j.life() && j.wasRedone(s.Path) && 0 < plain && plain < len(results) {
-			plain++
-		}
-	}
 	if missed || plain != len(results) || slices.ContainsFunc(slices.Collect(maps.Values(results)), func(n int) bool { return n > 1 }) {
 		j.complain(publishedOnce, "%s has published %q, and its code saw %q for %s", r.ID, r.passed, saw.Receipt, s.Path)
 	}
