@@ -1,6 +1,10 @@
 package reprise
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/reprise-run/reprise/engine"
+)
 
 // Go runs fn as a coroutine of this orchestration. It starts at the next wait, and gets o
 // as its argument. Only one coroutine runs at a time, until it waits. So coroutines need
@@ -18,7 +22,8 @@ import "slices"
 // and the run ends without a coroutine that nothing can wake. The
 // status names what the sagas of such a coroutine have not undone, as after a termination.
 //
-// A few hundred coroutines are cheap. For thousands of items, use [Map] or sub-orchestrations.
+// Each coroutine has a stack. It takes no time while it waits for one future, a channel or a semaphore; other waits
+// are looked at after each event. For many thousands of items, use [Map] or sub-orchestrations.
 func (o *Orchestration) Go(fn func(o *Orchestration)) { o.startBranch(fn) }
 
 // Background is [Orchestration.Go] for work that never finishes by itself, such as the renewal of a lease. It goes on
@@ -108,8 +113,8 @@ type Channel[T any] struct {
 
 // transfer is a coroutine that waits to send or receive a value.
 type transfer[T any] struct {
+	pass
 	value T
-	done  bool
 	err   error
 }
 
@@ -154,12 +159,12 @@ func (c *Channel[T]) receive(o *Orchestration) (T, error) {
 		if len(c.senders) > 0 {
 			s := next(&c.senders)
 			c.buffer = append(c.buffer, s.value)
-			s.done = true
+			s.give()
 		}
 		return v, nil
 	case len(c.senders) > 0:
 		s := next(&c.senders)
-		s.done = true
+		s.give()
 		return s.value, nil
 	case c.closed:
 		return v, ErrClosed
@@ -174,17 +179,21 @@ func (c *Channel[T]) receive(o *Orchestration) (T, error) {
 func (c *Channel[T]) Close() {
 	c.closed = true
 	for _, t := range append(c.senders, c.receivers...) {
-		t.done, t.err = true, ErrClosed
+		t.err = ErrClosed
+		t.give()
 	}
 	c.senders, c.receivers = nil, nil
 }
 
-func (t *transfer[T]) take(v T) { t.value, t.done = v, true }
+func (t *transfer[T]) take(v T) {
+	t.value = v
+	t.give()
+}
 
 // wait queues the transfer until it is done or the scope of o is canceled.
 func (t *transfer[T]) wait(o *Orchestration, queue *[]*transfer[T]) error {
 	*queue = append(*queue, t)
-	if err := o.waitUntil(seeksWork, func() bool { return t.done }); err != nil {
+	if err := t.await(o, seeksWork); err != nil {
 		leave(queue, t)
 		return err
 	}
@@ -198,7 +207,25 @@ type Semaphore struct {
 	queue []*pass // waiting coroutines, oldest first
 }
 
-type pass struct{ given bool }
+// pass lets one waiting coroutine go on.
+type pass struct {
+	given bool
+	bell  engine.Bell
+}
+
+func (p *pass) give() {
+	p.given = true
+	p.bell.Ring()
+}
+
+// await waits until the pass is given or the scope of o is canceled.
+func (p *pass) await(o *Orchestration, at stage) error {
+	scope := o.here().scope
+	if o.h.WaitForBells(&p.bell, &scope.canceled, func() bool { return p.given || scope.err != nil }); !p.given {
+		return o.refuse(scope.err, at)
+	}
+	return nil
+}
 
 // NewSemaphore returns a semaphore that n coroutines can hold at the same time.
 func NewSemaphore(n int) *Semaphore { return &Semaphore{free: n} }
@@ -213,7 +240,7 @@ func (s *Semaphore) Acquire(o *Orchestration) error {
 	p := &pass{}
 	s.queue = append(s.queue, p)
 	defer o.branch().queue()()
-	if err := o.waitUntil(waits, func() bool { return p.given }); err != nil {
+	if err := p.await(o, waits); err != nil {
 		leave(&s.queue, p)
 		return err
 	}
@@ -226,7 +253,7 @@ func (s *Semaphore) Release() {
 		s.free++
 		return
 	}
-	next(&s.queue).given = true
+	next(&s.queue).give()
 }
 
 // Mutex lets only one coroutine of an orchestration run a piece of code at a time. You
@@ -271,7 +298,10 @@ func next[T any](queue *[]T) T {
 
 // leave removes an element from a queue.
 func leave[T comparable](queue *[]T, element T) {
-	if i := slices.Index(*queue, element); i >= 0 {
+	switch i := slices.Index(*queue, element); {
+	case i == 0: // each in turn, after a cancellation
+		next(queue)
+	case i > 0:
 		*queue = slices.Delete(*queue, i, i+1)
 	}
 }

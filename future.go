@@ -33,7 +33,7 @@ func (f *future) await(o *Orchestration) error {
 		}
 		return f.look()
 	}
-	o.wait(func() bool { return f.done || o.scope.err != nil && !f.ending })
+	o.h.WaitForBells(&f.settled, &o.scope.canceled, func() bool { return f.done || o.scope.err != nil && !f.ending })
 	if f.fired != 0 && o.scope.isTooLate(f.fired, b) { // the sleep ends only with the block
 		return o.waitUntil(waits, func() bool { return false })
 	}
@@ -140,6 +140,7 @@ type future struct {
 	arrival *engine.Promise
 	// waiters are called once, when the future is done.
 	waiters []func()
+	settled engine.Bell
 	// cancel decides that the outcome is not needed; nil if there is nothing to cancel.
 	cancel func(reason string)
 	// askToEnd asks a sub-orchestration to end. It reports whether its outcome will still
@@ -236,6 +237,7 @@ func (f *future) settle(result history.Payload, err error) {
 	f.o.settled++
 	f.done, f.order, f.result, f.err = true, f.o.settled, result, f.o.stepError(err, f.cleanup && !f.aborted)
 	f.cancel, f.askToEnd, f.call = nil, nil, nil
+	f.settled.Ring()
 	if f.position = f.o.h.Position(); f.message != nil && err == nil {
 		f.position, f.order = f.arrival.Rank(), math.MinInt+f.arrival.Position()
 	}

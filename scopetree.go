@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/reprise-run/reprise/engine"
 )
 
 // scope is a part of an orchestration that is canceled together. It is a block, for which the code has an
@@ -30,6 +32,7 @@ type scope struct {
 	// finishing is set once its function has succeeded, while work is left.
 	finishing *finishing
 	err       *CanceledError
+	canceled  engine.Bell
 	// cause is why this very scope was canceled. The code learns it when the scope returns.
 	cause error
 	// expired is the deadline of a scope that began after it.
@@ -150,6 +153,7 @@ func (s *scope) cancel(err *CanceledError) {
 		return
 	}
 	s.err = err
+	s.canceled.Ring()
 	s.removeHandlers()
 	for _, f := range byAge(s.pending) {
 		f.endWithScope(err)

@@ -15,13 +15,18 @@ import (
 // coroutine is code of an orchestrator with its own stack. Only one coroutine runs at a
 // time, until it waits.
 type coroutine struct {
+	execution *Execution
+	number    int // in the order of creation
 	next      func() (struct{}, bool)
 	stop      func()
 	yield     func(struct{}) bool
 	goroutine goroutine.ID
 	// ready reports whether the coroutine can continue; nil until it has waited.
 	ready func() bool
-	ended bool
+	// bells are set if it has waited in [Handle.WaitForBells] last.
+	bells    [2]*Bell
+	asleepAt int // its index in Execution.asleep, while it is there
+	ended    bool
 	// inCondition is set while it calls the ready function of a wait.
 	inCondition bool
 
@@ -72,7 +77,9 @@ func (h *Handle) Go(fn func()) {
 	if h.checkUse("begin a coroutine"); h.x.unwinding {
 		return
 	}
-	x, c := h.x, &coroutine{purpose: h.x.current.purpose}
+	x := h.x
+	x.created++
+	c := &coroutine{execution: x, number: x.created, purpose: x.current.purpose}
 	c.next, c.stop = iter.Pull(func(yield func(struct{}) bool) { x.runCoroutine(c, yield, fn) })
 	x.coroutines = append(x.coroutines, c)
 }
@@ -95,12 +102,12 @@ func (h *Handle) EndCoroutines(cancel func(), panicked func(*CoroutinePanic)) {
 		return c.ended
 	})
 	x.current.panic.endCleanup() // their sagas would undo steps
-	if len(x.coroutines) == 0 || x.parksPanic(nil) || !h.x.rules.Corrected(patches.CoroutinesEnd) {
+	if !x.hasCoroutines() || x.parksPanic(nil) || !h.x.rules.Corrected(patches.CoroutinesEnd) {
 		return
 	}
 	h.BeginEnd(panicked)
 	cancel()
-	h.WaitUnlessStuck(func() bool { return len(x.coroutines) == 0 })
+	h.WaitUnlessStuck(func() bool { return !x.hasCoroutines() })
 }
 
 // maxRefusedAtEnd is how many refusals in a row a coroutine may ignore after the program has
@@ -132,8 +139,8 @@ func (x *Execution) runCoroutine(c *coroutine, yield func(struct{}) bool, fn fun
 // runCoroutines resumes each coroutine that can continue, until it waits. It reports
 // whether there was one. The program calls it while it waits.
 func (x *Execution) runCoroutines() bool {
-	progress, ended := false, false
-	for i := 0; i < len(x.coroutines); i++ { // also those that are created meanwhile
+	progress := false
+	for i := 0; i < len(x.coroutines); i++ { // also those that are created or woken meanwhile
 		c := x.coroutines[i]
 		if c.ready != nil && !x.isReady(c.ready) {
 			continue
@@ -143,11 +150,9 @@ func (x *Execution) runCoroutines() bool {
 		if c.ended && len(x.place.back) > 0 {
 			x.place.letGo(c)
 		}
-		ended = ended || c.ended
+		i = x.placeOf(c) // it may have woken older ones
 	}
-	if ended {
-		x.coroutines = slices.DeleteFunc(x.coroutines, func(c *coroutine) bool { return c.ended })
-	}
+	x.putAway()
 	return progress
 }
 
@@ -185,6 +190,7 @@ func (x *Execution) resumeCoroutine(c *coroutine) {
 // them was waiting, unwindCoroutines does not return, because unwinding spreads to the
 // caller.
 func (x *Execution) unwindCoroutines() {
+	x.wakeAll()
 	n := len(x.coroutines)
 	if n == 0 {
 		return
@@ -213,7 +219,7 @@ const maxWaitSites = 10
 func (x *Execution) deadlockText() string {
 	const hint = "; to wait for a cancellation, use Orchestration.WaitUntilCanceled"
 	text := "reprise: deadlock: nothing is pending that could wake the orchestrator, which waits at " + callSite()
-	if len(x.coroutines) == 0 {
+	if x.wakeAll(); len(x.coroutines) == 0 {
 		return text + hint
 	}
 	text += ", or its coroutines, which wait at "

@@ -56,8 +56,10 @@ type Execution struct {
 	stop func()
 	// main is the coroutine of the program itself.
 	main coroutine
-	// coroutines are those that the program created and that have not ended, oldest first.
+	// coroutines are those that the program created and that are awake, oldest first. asleep has the others.
 	coroutines []*coroutine
+	asleep     []*coroutine
+	created    int
 	// yielders are those in [Handle.Yield], by priority.
 	yielders []*yielder
 	// current is the coroutine that runs.

@@ -263,26 +263,17 @@ func outcomes(e history.Event, r *rand.Rand) []history.Event {
 // The work of an episode depends on what is new, not on the length of the history. Waiting
 // for n activities takes O(n) in total.
 func TestWork(t *testing.T) {
-	arrive := func(x *Execution, bodies ...history.Body) {
-		events := []history.Event{{ID: history.NoID, Time: began, Body: history.OrchestratorStarted{}}}
-		for _, b := range bodies {
-			events = append(events, history.Event{ID: history.NoID, Time: began, Body: b})
-		}
-		if _, err := x.Run(events); err != nil {
-			t.Fatal(err)
-		}
-	}
 	sequence := New(func(h *Handle) (history.Payload, *history.Failure) {
 		for {
 			code{Handle: h}.call("a")
 		}
 	}, Identity{})
 	defer unload(sequence)
-	arrive(sequence, &history.ExecutionStarted{})
+	runWith(t, sequence, &history.ExecutionStarted{})
 	first := 0
 	for id := range int32(1000) {
 		before := sequence.work
-		arrive(sequence, &history.TaskCompleted{TaskID: id})
+		runWith(t, sequence, &history.TaskCompleted{TaskID: id})
 		work := sequence.work - before
 		if first == 0 {
 			first = work
@@ -302,9 +293,9 @@ func TestWork(t *testing.T) {
 		}
 	}, Identity{})
 	defer unload(letters)
-	arrive(letters, &history.ExecutionStarted{})
+	runWith(t, letters, &history.ExecutionStarted{})
 	for i := range 1000 {
-		arrive(letters, &history.EventRaised{Name: fmt.Sprint("reply ", i)})
+		runWith(t, letters, &history.EventRaised{Name: fmt.Sprint("reply ", i)})
 	}
 	if got := letters.inbox.events.awaitedNames(); !slices.Equal(got, []string{"reply 1000"}) || len(letters.inbox.events.awaited) != 1 {
 		t.Errorf("it waits for %q, and each episode looks at %d names", got, len(letters.inbox.events.awaited))
@@ -326,9 +317,9 @@ func TestWork(t *testing.T) {
 			return nil, nil
 		}, Identity{})
 		defer unload(x)
-		arrive(x, &history.ExecutionStarted{})
+		runWith(t, x, &history.ExecutionStarted{})
 		for i := range n {
-			arrive(x, &history.TaskCompleted{TaskID: int32(n - 1 - i)})
+			runWith(t, x, &history.TaskCompleted{TaskID: int32(n - 1 - i)})
 		}
 		if !x.Ended() {
 			t.Fatal("the fan-in has not ended")
@@ -414,5 +405,17 @@ func TestQueuesAreDropped(t *testing.T) {
 	}
 	if want := []string{"go on", "a1", "a2"}; !slices.Equal(got, want) || len(x.inbox.events.queues) != 0 || len(x.inbox.events.kept) != 0 {
 		t.Errorf("the code got %q, want %q; %d queues and %d events are kept", got, want, len(x.inbox.events.queues), len(x.inbox.events.kept))
+	}
+}
+
+// runWith runs an episode in which these events arrive.
+func runWith(t *testing.T, x *Execution, bodies ...history.Body) {
+	t.Helper()
+	events := []history.Event{{ID: history.NoID, Time: began, Body: history.OrchestratorStarted{}}}
+	for _, b := range bodies {
+		events = append(events, history.Event{ID: history.NoID, Time: began, Body: b})
+	}
+	if _, err := x.Run(events); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -217,7 +217,9 @@ func (h *Handle) SetCustomStatus(status history.Payload) {
 
 // Wait returns once ready returns true. It runs the callbacks of settled promises, and
 // calls ready after them.
-func (h *Handle) Wait(ready func() bool) {
+func (h *Handle) Wait(ready func() bool) { h.wait(ready, [2]*Bell{}) }
+
+func (h *Handle) wait(ready func() bool, bells [2]*Bell) {
 	h.checkUse("wait")
 	x := h.x
 	x.keys.steps.endFresh()
@@ -253,7 +255,7 @@ func (h *Handle) Wait(ready func() bool) {
 			x.refuseForeign("reprise: an orchestrator waited on a goroutine made with the go statement; use Orchestration.Go instead")
 		}
 		if x.current != &x.main {
-			x.current.ready = ready
+			x.current.ready, x.current.bells = ready, bells
 			x.block()
 			continue
 		}

@@ -58,7 +58,7 @@ func (ib *Inbox) HasWaiting(name string, update bool) bool {
 // YieldToOlder lets other coroutines take the messages that have arrived before that of the promise.
 func (ib *Inbox) YieldToOlder(p *Promise) {
 	at := p.Position()
-	if len(ib.x.coroutines) > 0 && ib.x.handle.MayWait() && (ib.events.hasOlder(at) || ib.x.updates.arrivals.hasOlder(at)) {
+	if ib.x.hasCoroutines() && ib.x.handle.MayWait() && (ib.events.hasOlder(at) || ib.x.updates.arrivals.hasOlder(at)) {
 		ib.x.handle.Yield(math.MaxUint64 - uint64(at))
 	}
 }

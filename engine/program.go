@@ -30,7 +30,7 @@ func (x *Execution) runProgram(yield func(struct{}) bool) {
 			x.main.yield(struct{}{})
 			x.unwinding = true
 		}
-		if len(x.coroutines) > 0 && !x.unwinding {
+		if x.hasCoroutines() && !x.unwinding {
 			// Unwinding these coroutines would spread in the same way.
 			x.main.yield(struct{}{})
 			x.unwinding = true

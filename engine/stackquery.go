@@ -21,6 +21,7 @@ func (x *Execution) answerStack() (history.Payload, *history.Failure, error) {
 	s := history.Stack{Queries: slices.Sorted(maps.Keys(x.queries))}
 	if !x.ended && x.next != nil {
 		s.Updates, s.Coroutines = x.updates.handledUpdates(), []history.Coroutine{x.stackOf(x.next)}
+		x.wakeAll()
 		for i, c := range x.coroutines {
 			switch {
 			case c.ended:
