@@ -58,6 +58,8 @@ x-shared:
   - &input {name: input, in: query, schema: {type: string}, description: The input of a new run as JSON.}
   - &replaceExisting {name: replaceExisting, in: query, schema: {type: string, example: Completed}, description: "Replace an ended instance that has one of these statuses, separated by commas. Its failure and its untaken events are deleted."}
   - &key {name: Idempotency-Key, in: header, schema: {type: string}, description: An ID for the message. For 7 days a repetition has no effect.}
+  - &requestId {name: Reprise-Request-Id, in: header, schema: {type: string}, description: 'A unique text of at most 128 bytes. For ten minutes, all requests with the same ID and time take effect once.'}
+  - &requestTime {name: Reprise-Request-Time, in: header, schema: {type: string}, description: 'When the request with this ID was first sent, in nanoseconds since 1970.'}
   - &continuation {name: x-ms-continuation-token, in: header, schema: {type: string}, description: From the answer with the page before.}
   - &next {x-ms-continuation-token: {schema: {type: string}, description: Absent on the last page.}}
   - &poll {Location: {schema: {type: string}}, Retry-After: {schema: {type: integer}}}
@@ -289,7 +291,7 @@ paths:
       operationId: restart
       summary: Start an instance again with its input
       x-role: operate
-      parameters: [*instanceId, *taskHub, *connection, *allowRepeats, *restartWithNewInstanceId, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      parameters: [*instanceId, *taskHub, *connection, *requestId, *requestTime, *allowRepeats, *restartWithNewInstanceId, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       responses: *started
   /activities/heartbeat:
     post:
