@@ -123,7 +123,7 @@ var bugs = []plantedBug{
 	{keepsKey, "partition/internal/rewind/stepkeys.go",
 		"if !key.IsZero() && !listed[key] {", "if !BUG && !key.IsZero() && !listed[key] {", []Rule{namedActsAnew}, features{Reruns, OwnNames}},
 	{redoesLater, "partition/internal/rewind/redo.go",
-		"anew := s.completed() && (chosen ||", "anew := s.completed() && (chosen || BUG && w.anew && s.number() > w.from.ID ||", []Rule{callActsOnce}, features{Reruns}},
+		"anew := succeeded && (chosen ||", "anew := succeeded && (chosen || BUG && w.anew && s.number() > w.from.ID ||", []Rule{callActsOnce}, features{Reruns}},
 	{deliversDropped, "partition/internal/rewind/messages.go",
 		"return w.dropped[e.Body]", "return !BUG && w.dropped[e.Body]", []Rule{messageIsCurrent}, features{Reruns}},
 	{asksForNoMessage, "partition/internal/rewind/messages.go",
