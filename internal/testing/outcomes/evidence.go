@@ -111,6 +111,7 @@ type evidence struct {
 	twoReleases  bool
 	canceled     time.Time // when the first cancellation was acknowledged
 	began, ended time.Time
+	stopped      time.Time // when the last rerun has ended a life
 	repairs      []Feature
 	withRepeats  []int // the lives that began with a repair which allowed repeats
 	// The operator has named steps that had succeeded. redone has their paths, and writtenOff their old effects, which
@@ -196,6 +197,9 @@ func (o *order) gather(e *evidence) bool {
 		if r.life = e.life(); r.Completed.Equal(before[id].Completed) {
 			r.life = before[id].life
 		} else {
+			if r.Status.Ended() && r.Completed.Before(e.stopped) { // while the operator read the plan
+				r.life--
+			}
 			o.note("%s is %v, and saw %s", id, r.Status, []byte(r.CustomStatus))
 		}
 		e.runs[id], problem = r, errors.Join(problem, err)

@@ -189,7 +189,8 @@ func (o *order) rerun(root reprise.InstanceID, r Repair, e *evidence) error {
 		o.ledger.beginLife(e.life()+1, time.Now())
 		return err
 	}
-	o.ledger.beginLife(e.life()+1, o.stoppedAt(root, sent))
+	e.stopped = o.stoppedAt(root, sent)
+	o.ledger.beginLife(e.life()+1, e.stopped)
 	o.noteRerun(named, opts.Guard, messages, e)
 	if o.tally[string(r.Do)]++; id == root && named[0].instance != root {
 		o.tally[namedInChild]++

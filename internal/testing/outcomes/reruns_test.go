@@ -98,3 +98,13 @@ func TestOperatorNamesNoTryOfARunningChild(t *testing.T) {
 		}
 	}
 }
+
+// The child ends while the operator reads the plan. Its parent undoes it, and starts another one after the rewind.
+func TestChildThatEndsBeforeARerunBelongsToTheLifeBefore(t *testing.T) {
+	check(t, Case{With: features{Careless, Reruns, FarApart, OwnNames}, Programs: []Program{
+		{Number: 22, Then: []Repair{{Do: Interrupt, Back: 20}}, Steps: []Step{
+			block(Child, block(Sequence, step(Charge)), step(Charge, Stubborn, AnswerLost)),
+			step(Charge, Slow),
+		}},
+	}})
+}
