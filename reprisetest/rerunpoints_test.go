@@ -154,7 +154,8 @@ func TestRerunFromAReleaseSkipsNoStepThatRuns(t *testing.T) {
 	}
 }
 
-func TestRerunFromAFailedTryMeansItsStep(t *testing.T) {
+// The operator who names a failure has not decided to repeat a success.
+func TestRerunFromAFailedTryDoesNotRepeatItsRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var works atomic.Bool
 		flaky := reprise.NewOrchestrator[string, string]("flaky")
@@ -174,7 +175,12 @@ func TestRerunFromAFailedTryMeansItsStep(t *testing.T) {
 		d.after(5*time.Minute, "1", "ask(q)")
 		p, err := d.Client().Preview(t.Context(), "order", client.Change{Action: history.Rewind, Guard: backTo("flaky")})
 		succeeds(t, err)
-		d.is(d.rewind(fmt.Sprint(p.Plan.Steps[0].Number)), "2", "ask(q)")
+		failed, retry := p.Plan.Steps[0], *p.Plan.From
+		d.refuses(fmt.Sprint(failed.Number), fmt.Sprint("--from ", retry), "1")
+		if failed.MayBeFrom {
+			t.Errorf("the plan offers %+v as a point", failed)
+		}
+		d.is(d.rewind(fmt.Sprint(retry)), "2", "ask(q)")
 	})
 }
 

@@ -20,7 +20,9 @@ func (p *Past) chosenWay(o Options) (Way, error) {
 		return Way{point: history.PointMissing}, err
 	}
 	failures, _ := p.failures()
-	if last := p.overcomeTries(p.wrapped(failures))[s[0]]; last != nil { // as for an activity, any try means the step
+	if last := p.overcomeTries(p.wrapped(failures))[s[0]]; last != nil && o.Guard.Pick == "" { // naming a failure allows no new key
+		return Way{}, Refuse(history.ObjectionFrom, "step %d has failed, but its retry has succeeded; to run that again with new keys, use --from %d", s.number(), last.ID)
+	} else if last != nil {
 		s = step{last}
 	}
 	w, ok := p.wayTo(s)

@@ -41,6 +41,8 @@ type Plan struct {
 	marks   map[*Decision]*Mark // by the first decision of the step
 	earlier []*Mark
 	wrapped map[*Decision]bool // see [Past.wrapped]
+	// retried is [Past.overcomeTries] from before any step is void.
+	retried map[*Decision]*Decision
 	// hasNews is set if the code gets an old outcome, timer or message again. wokenIn is the episode of the last timer or message.
 	hasNews bool
 	wokenIn int64
@@ -50,6 +52,7 @@ type Plan struct {
 func NewPlan(p *Past, o Options) (w *Plan, err error) {
 	failures, _ := p.failures()
 	w = &Plan{Past: p, Options: o, steps: p.steps(), wrapped: p.wrapped(failures)}
+	w.retried = p.overcomeTries(w.wrapped)
 	switch o.Action {
 	case history.Restart:
 		w.point = history.PointBeginning

@@ -56,7 +56,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 			line.Fate, line.Reason = history.FateKeep, w.whyKept(s, m)
 		}
 		_, ok := w.Past.wayTo(s)
-		line.MayBeFrom = ok && t.Guarded || w.Action == history.Fork
+		line.MayBeFrom = ok && t.Guarded && w.retried[d] == nil || w.Action == history.Fork
 		t.Steps = append(t.Steps, s.withUndo(line, undos[d.ID]))
 	}
 	for _, r := range w.Replies {
