@@ -221,3 +221,19 @@ func TestJobThatAllowsRepeatsCopiesOnceThroughKills(t *testing.T) {
 		})
 	}
 }
+
+// The run would go back only to the failure, and both steps had begun by then.
+func TestRedoOfAStepFromBeforeThePointIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			payment, summary := bureauPay.Start(o, "lost"), bureauChild.Start(o, "slow")
+			_, _ = payment.Await(o) // it goes on without
+			return summary.Await(o)
+		})
+		succeeds(t, d.start())
+		d.after(5*time.Minute, "2", "pay(lost) ask(slow)")
+		d.refuses("1 keep-failure 1 redo 2", "--from 2", "2")
+		d.is(d.rewind("2 keep-failure 1"), "Running", "ask(slow)")
+		d.after(5*time.Minute, "3", "")
+	})
+}

@@ -1,6 +1,7 @@
 package rewind
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -10,9 +11,9 @@ import (
 // A step that has succeeded is redone if it is the point, or comes after it and has the choice [history.Redo]. Nothing is
 // kept of it, so it gets a new key. It waits for no later step, because those depend on its result.
 
-// MarkRedone finds these steps, and the waits that start from zero. It objects if one of those needs a decision. The
-// decisions must have their late outcomes.
-func (w *Plan) MarkRedone() error {
+// MarkRedone finds these steps, and the waits that start from zero. It objects if one of those needs a decision, or
+// if the operator has given the number of a step that would keep its result. The decisions must have their late outcomes.
+func (w *Plan) MarkRedone() (refusal error) {
 	if w.point == history.PointChosen && w.from != nil && w.from.hasExpired() {
 		w.from.BeginsAgain = true
 	}
@@ -26,7 +27,8 @@ func (w *Plan) MarkRedone() error {
 		}
 		s = s.whole()
 		// For a step that a saga has undone, the choice only confirms the redo. Its name must not reach others then.
-		chosen := w.Guard.Has(history.Redo, strconv.Itoa(int(s.number()))) || w.Guard.Has(history.Redo, s.name()) && !undone[s.name()]
+		byNumber := w.Guard.Has(history.Redo, strconv.Itoa(int(s.number())))
+		chosen := byNumber || w.Guard.Has(history.Redo, s.name()) && !undone[s.name()]
 		chosen = chosen && w.followsPoint(s.first()) && !s[0].Void && undos[s.last().ID] == nil
 		succeeded := s.completed() && (s[0].keyed == nil || s.last().HasResult())
 		anew := succeeded && (chosen || w.anew && s[0] == w.from && !s[0].Reopened)
@@ -37,13 +39,16 @@ func (w *Plan) MarkRedone() error {
 				}
 			}
 			w.redone = append(w.redone, s)
+		} else if byNumber && succeeded && !s[0].Void && refusal == nil {
+			refusal = Refuse(history.ObjectionFrom, "step %d would keep its result despite --redo, because it began before the point or was undone; "+
+				"go back to it with --from %[1]d", s.number())
 		}
 	}
 	if w.Redoes() {
 		w.steps = w.Past.steps()
 		w.markWaits()
 	}
-	return w.refuseWaits()
+	return cmp.Or(NotRewindable(refusal), w.refuseWaits())
 }
 
 // Redoes reports whether a step runs again although it has succeeded, or a child goes back.
