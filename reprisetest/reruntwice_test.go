@@ -246,3 +246,49 @@ func TestDroppedApprovalDoesNotReturnWithItsMessageID(t *testing.T) {
 		d.is(approve("new"), "4", "send(4)")
 	})
 }
+
+// The first rewind has put the approval in front of the point of the second.
+func TestRedoAsksAboutAMessageThatARewindHasMoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			_, unsent := bureauSend.Call(o, "hello")
+			_, _ = bureauPay.Call(o, "lost") // it goes on without
+			summary, err := bureauAsk.Call(o, "q")
+			_, unapproved := approval(o)
+			return summary, errors.Join(unsent, err, unapproved)
+		})
+		d.is(d.start(), "Running", "send(hello) pay(lost) ask(q)")
+		d.is(d.approve(), "3", "")
+		d.is(d.rewind("send keep-failure pay deliver approve"), "3", "send(hello)")
+		d.refuses("pay run-again pay redo ask", "--drop approve", "3")
+		d.is(d.rewind("pay run-again pay redo ask drop approve"), "Running", "ask(q)")
+		d.is(d.approve(), "5", "")
+	})
+}
+
+// The confirmation is for a payment that was refunded.
+func TestRedoOfAnUndoneStepAsksAboutLaterMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (_ string, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			receipt, err := reprise.Step(o, &saga, bureauPay, bureauSend, "a").Await(o)
+			if _, unconfirmed := approval(o); receipt == "1" {
+				return "", errors.Join(err, unconfirmed, errors.New("out of stock"))
+			}
+			return receipt, err
+		})
+		redo := func(words string) error {
+			return d.Client().RewindWith(t.Context(), "order", client.RewindOptions{Undone: history.RedoUndone, Guard: backTo(words)})
+		}
+		d.is(d.start(), "Running", "pay(a)")
+		d.is(d.approve(), "Failed", "send(a)")
+		for _, words := range []string{"", " redo pay"} {
+			if err := redo(words); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "--drop approve") {
+				t.Fatalf("got %v, want a question about the event", err)
+			}
+		}
+		d.is(redo(" drop approve"), "Running", "pay(a)")
+		d.is(d.approve(), "3", "")
+	})
+}

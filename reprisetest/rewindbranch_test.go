@@ -122,7 +122,7 @@ func TestRewindPaysOnceIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 					w.ends("order", w.rewind(""), history.Failed, "")
 				}
 				opts := decide(history.KeepFailure, parcel.Name())
-				opts.Undone = c.undone
+				opts.Undone, opts.Guard = c.undone, opts.Guard.With(history.Decision{Choice: history.Deliver, Step: "card"})
 				if state := rewindsTo(t, w.Client(), opts); c.fails && state != "Failed" || !c.fails && state != "asks" {
 					t.Errorf("the order is %s", state)
 				}

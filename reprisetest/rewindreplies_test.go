@@ -107,6 +107,9 @@ func (w *inn) rewind(undone history.Undone, ignored ...string) {
 	for _, name := range ignored {
 		g = g.With(history.Decision{Choice: history.Ignore, Step: name})
 	}
+	if undone == history.RedoUndone {
+		g = g.With(history.Decision{Choice: history.Deliver, Step: "stay.change"}, history.Decision{Choice: history.Deliver, Step: "stay.confirm"})
+	}
 	w.settle(w.c.RewindWith(w.t.Context(), w.id, client.RewindOptions{Undone: undone, Guard: g}))
 }
 

@@ -46,7 +46,6 @@ func (w *Way) reopen(p *Past, o Options) error {
 		return Refuse(history.ObjectionFrom, "it cannot go back to before its sub-orchestration %q", o.Below[0].Instance)
 	}
 	w.Cut, w.failedIn = min(w.Cut, first.Row), min(w.failedIn, first.Row+1)
-	p.messagesAfter(step{first}, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
 	return nil
 }
 

@@ -35,8 +35,6 @@ func (p *Past) chosenWay(o Options) (Way, error) {
 		return Way{}, Refuse(history.ObjectionFrom, "step %d is its deadline, or a wait that has not expired; name another step; or restart it", s.number())
 	case w.anew && o.FailuresOnly:
 		return Way{}, ErrOnlyFailures
-	case w.anew && s.whole().completed():
-		p.messagesAfter(s.whole(), func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
 	}
 	return w, nil
 }

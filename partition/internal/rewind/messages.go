@@ -1,6 +1,7 @@
 package rewind
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,8 +9,8 @@ import (
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
-// An event or an update that came after a redone step may be an answer to its old result, such as an approval. So the
-// operator must say whether the code gets it again.
+// An event or an update that came after a step may be an answer to its old result, such as an approval. So if the step
+// gets a new result, because it is redone or a saga has undone it, the operator must say whether the code gets it again.
 
 // Message is one of these.
 type Message struct {
@@ -18,14 +19,46 @@ type Message struct {
 	Choice history.Choice // empty: there is none yet
 }
 
-// messagesAfter calls fn with the events and updates of the history that came after a step had begun.
+// reachMessages lets the way go back to before all messages that may need a decision.
+func (w *Way) reachMessages(p *Past, o Options) {
+	renewed := w.undoneAgain(p, o)
+	for _, s := range p.steps() {
+		chosen := w.anew && s[0] == w.from || w.followsPoint(s.first()) && o.Guard.Chooses(history.Redo, s.number(), s.name())
+		if chosen && s.whole().completed() || s[0].Reopened {
+			renewed = append(renewed, s.whole())
+		}
+	}
+	p.messagesAfter(renewed, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
+}
+
+// undoneAgain returns the undone steps that run again, the oldest first. Below [history.RerunLevel] it returns none, because
+// no node knows the choices for messages.
+func (w *Way) undoneAgain(p *Past, o Options) []step {
+	if o.Choice.Choice() != history.RedoUndone || o.FailuresOnly {
+		return nil
+	}
+	undone := make(map[int32]bool)
+	for _, u := range w.Undone {
+		for _, id := range u.Tries {
+			undone[id] = true
+		}
+	}
+	return slices.DeleteFunc(p.steps(), func(s step) bool { return !undone[s.last().ID] })
+}
+
+// messagesAfter calls fn with the events and updates of the history that came after any of some steps had begun.
 //
 // After an earlier rewind, a message may come before the code has claimed the step that it has followed. It counts
 // if the step has got an older outcome, if nobody can tell, and if it is from before that rewind and needed a decision there.
-func (p *Past) messagesAfter(s step, fn func(row int64, e history.Event)) {
-	var since, rewound time.Time
-	if outcome := s.last().Outcome; outcome != nil {
-		since = outcome.Time
+func (p *Past) messagesAfter(steps []step, fn func(row int64, e history.Event)) {
+	if len(steps) == 0 {
+		return
+	}
+	began, since, rewound := steps[0].first().Row, steps[0].endedAt(), time.Time{}
+	for _, s := range steps {
+		if began = min(began, s.first().Row); s.endedAt().Before(since) {
+			since = s.endedAt()
+		}
 	}
 	var decided *history.Guard
 	for row, events := range p.Rows {
@@ -38,11 +71,19 @@ func (p *Past) messagesAfter(s step, fn func(row int64, e history.Event)) {
 			}
 			u, ok := history.UntakenOf(e)
 			afterRewind := ok && int64(row) >= p.forkedIn && !rewound.IsZero()
-			if ok && int64(row) > s.first().Row || afterRewind && (!since.After(rewound) && !e.Time.Before(since) || !e.Time.After(rewound) && choiceFor(u, decided) != "") {
+			if ok && int64(row) > began || afterRewind && (!since.After(rewound) && !e.Time.Before(since) || !e.Time.After(rewound) && choiceFor(u, decided) != "") {
 				fn(int64(row), e)
 			}
 		}
 	}
+}
+
+// endedAt returns the time of the step's outcome; zero if the history does not tell.
+func (s step) endedAt() time.Time {
+	if outcome := s.last().Outcome; outcome != nil {
+		return outcome.Time
+	}
+	return time.Time{}
 }
 
 func choiceFor(u history.Untaken, g *history.Guard) (c history.Choice) {
@@ -61,7 +102,8 @@ func namesMessage(d history.Decision, u history.Untaken) bool {
 // MarkMessages finds the messages that need a decision, and objects if one has none. Call it after [Plan.MarkRedone].
 // unread are those that the history lacks. The code does not get a refused update in any case.
 func (w *Plan) MarkMessages(unread []history.Event, refused func(*history.UpdateRequested) bool) error {
-	if len(w.redone) == 0 {
+	renewed := slices.Concat(w.redone, w.undoneAgain(w.Past, w.Options))
+	if len(renewed) == 0 {
 		return nil
 	}
 	w.dropped = make(map[history.Body]bool)
@@ -77,7 +119,7 @@ func (w *Plan) MarkMessages(unread []history.Event, refused func(*history.Update
 			requests[update.Request] = m.Choice == history.Drop
 		}
 	}
-	w.Past.messagesAfter(w.redone[0], add)
+	w.Past.messagesAfter(renewed, add)
 	for _, e := range unread {
 		add(w.Cut, e)
 	}
@@ -86,9 +128,9 @@ func (w *Plan) MarkMessages(unread []history.Event, refused func(*history.Update
 	if i < 0 {
 		return nil
 	}
-	m := w.Messages[i]
+	m, first := w.Messages[i], slices.MinFunc(renewed, func(x, y step) int { return cmp.Compare(x.number(), y.number()) })
 	return NotRewindable(Refuse(history.ObjectionDecision, "the %s %q came after %q, and may be an answer to its old result; add --drop %[4]s; or add --deliver %[4]s if it holds for the new result, too",
-		m.kind(), m.Name, w.redone[0].name(), shell.Join([]string{m.Name})))
+		m.kind(), m.Name, first.name(), shell.Join([]string{m.Name})))
 }
 
 // Drops reports whether the code does not get a message again.

@@ -58,6 +58,7 @@ func (p *Past) WayBack(o Options) (Way, error) {
 			w.Cut = min(w.Cut, p.RowOf(u.Tries[0]))
 		}
 	}
+	w.reachMessages(p, o)
 	if p.canceledIn() >= w.Cut || o.Guard.From != "" && fromErr == nil && slices.ContainsFunc(p.Rows[w.Cut:], asksToEnd) {
 		if w.Uncancels = true; w.point == history.PointFailedStep {
 			w.point = history.PointEnded
