@@ -163,3 +163,19 @@ func TestRerunWithAnUpdateThatHasItsReply(t *testing.T) {
 		})
 	}
 }
+
+// The history has only the pause before the local activity, and no step.
+func TestRestartMindsALocalActivityWithoutAnOutcome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			o.Timer(time.Hour)
+			return bureauPay.Call(o, "slow", reprise.Local(), reprise.Timeout(time.Hour))
+		})
+		succeeds(t, d.start())
+		time.Sleep(time.Second / 2) // simulated
+		d.is(d.Client().Terminate(t.Context(), "order", nil), "Terminated", "pay(slow)")
+		if _, err := d.Client().Restart(t.Context(), "order"); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "may have acted") {
+			t.Fatalf("got %v, want a refusal", err)
+		}
+	})
+}

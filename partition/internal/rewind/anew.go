@@ -47,6 +47,9 @@ func (w *Plan) SettleAnew(of history.InstanceID) (a Anew, _ error) {
 			}
 		}
 	}
+	if pause, name := w.Past.openLocal(); pause != nil { // it is no step yet
+		repeated = repeated.With(name)
+	}
 	if err := w.refuseAnew(repeated); err != nil && !w.Choice.AllowsRepeats() {
 		return a, NotRewindable(fmt.Errorf("%w; %s", err, history.RepeatsAdvice))
 	}
