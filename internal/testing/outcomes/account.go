@@ -4,8 +4,8 @@ package outcomes
 
 import (
 	"fmt"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise"
 )
@@ -33,13 +33,8 @@ type entry struct {
 	Instance reprise.InstanceID
 	Receipt  receipt
 	Void     bool
-	// VoidAt is the number of entries when it was undone.
-	VoidAt int `json:",omitempty"`
-}
-
-// isRedoneIn reports whether the step of an entry has made another one after its undo.
-func (e entry) isRedoneIn(all []entry) bool {
-	return slices.ContainsFunc(all[e.VoidAt:], func(later entry) bool { return later.Path == e.Path && later.Instance == e.Instance })
+	// At and VoidAt say when the account has made it, and undone it.
+	At, VoidAt time.Time `json:",omitzero"`
 }
 
 const unbook = "Unbook"
@@ -101,7 +96,7 @@ func bindOperations[P any](c code, r *reprise.Registry) {
 	reprise.Bind(r, operationOf[P](unbook), func(_ *reprise.EntityContext, a *account[P], in entry) (receipt, error) {
 		for i, e := range a.Entries {
 			if !e.Void && e.Path == in.Path && e.Instance == in.Instance {
-				a.Entries[i].Void, a.Entries[i].VoidAt = true, len(a.Entries)
+				a.Entries[i].Void, a.Entries[i].VoidAt = true, time.Now()
 			}
 		}
 		a.Undos = append(a.Undos, c.order(in.Path).ledger.beginUndo(undoStart{stepOfRun{in.Instance, in.Path}, true}))
@@ -117,7 +112,7 @@ func (a *account[P]) book(c code, in entry) receipt {
 	if c.order(in.Path).steps[in.Path].has(Fragile) && c.process.release == badRelease {
 		panic("a bug in the entity with " + secret)
 	}
-	in.Receipt = a.next(in)
+	in.Receipt, in.At = a.next(in), time.Now()
 	a.Entries, a.Padding = append(a.Entries, in), ""
 	if c.order(in.Path).steps[in.Path].has(Large) {
 		a.Padding = strings.Repeat(fmt.Sprint(len(a.Entries)%10), 300<<10)

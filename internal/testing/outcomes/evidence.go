@@ -156,6 +156,15 @@ type run struct {
 
 func (e *evidence) life() int { return len(e.repairs) }
 
+// lifeAt returns the life of something that is new since the last reading. A run goes on while the operator reads its
+// plan, so that may be the life before. The zero time stands for the present one.
+func (e *evidence) lifeAt(t time.Time) int {
+	if !t.IsZero() && t.Before(e.stopped) {
+		return e.life() - 1
+	}
+	return e.life()
+}
+
 // descends reports whether an instance is another one, or below it.
 func (e *evidence) descends(id, from reprise.InstanceID) bool {
 	return id == from || id != "" && e.descends(e.runs[id].Parent, from)
@@ -194,12 +203,9 @@ func (o *order) gather(e *evidence) bool {
 		if errors.Is(err, client.ErrNotFound) && id != e.root { // a fork or a start that was refused
 			continue
 		}
-		if r.life = e.life(); r.Completed.Equal(before[id].Completed) {
+		if r.life = e.lifeAt(r.Completed); r.Completed.Equal(before[id].Completed) {
 			r.life = before[id].life
 		} else {
-			if r.Status.Ended() && r.Completed.Before(e.stopped) { // while the operator read the plan
-				r.life--
-			}
 			o.note("%s is %v, and saw %s", id, r.Status, []byte(r.CustomStatus))
 		}
 		e.runs[id], problem = r, errors.Join(problem, err)
@@ -317,16 +323,11 @@ func (o *order) readAccount(e *evidence) error {
 	before := e.booked
 	e.booked, e.points = nil, a.Profile.Points
 	for i, entry := range a.Entries {
-		f := effect{request: request{call: call{Path: entry.Path}, instance: entry.Instance, life: e.life()}, receipt: entry.Receipt, void: entry.Void, voided: e.life()}
+		f := effect{request: request{call: call{Path: entry.Path}, instance: entry.Instance, life: e.lifeAt(entry.At)}, receipt: entry.Receipt, void: entry.Void, voided: e.lifeAt(entry.VoidAt)}
 		if i < len(before) {
 			if f.life = before[i].life; before[i].void {
 				f.voided = before[i].voided
 			}
-		}
-		// A run that was interrupted has gone on after the last reading. If its entry was undone and then made again, both
-		// the entry and its undo came before the rewind.
-		if entry.Void && f.voided == e.life() && e.life() > 0 && e.repairs[e.life()-1] == Interrupt && entry.isRedoneIn(a.Entries) {
-			f.life, f.voided = min(f.life, e.life()-1), e.life()-1
 		}
 		e.booked = append(e.booked, f)
 	}
