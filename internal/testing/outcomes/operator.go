@@ -270,7 +270,7 @@ func (o *order) noteDecision(d history.Decision) {
 	case history.Ignore: // its caller hears that the reply is void
 		delete(o.replies, d.Step)
 	case history.Drop: // its sender sends a new one
-		if all := o.messages[d.Step]; len(all) == 1 { // of several, one may have come before the step
+		if all := o.messages[d.Step]; len(all) == 1 && !o.unheard[d.Step] { // of several, one may have come before the step
 			o.outdated = append(o.outdated, all[0].value)
 		}
 		delete(o.raised, d.Step)

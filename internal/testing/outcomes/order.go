@@ -44,6 +44,7 @@ type order struct {
 	replies  map[string][]receipt       // to updates, by path; a rewind must keep to them
 	raised   map[string]bool            // the events that a rewind must not lose, by path
 	messages map[string][]sentMessage   // by path
+	unheard  map[string]bool            // the run may have a later update than the last acknowledged one, by path
 	purged   map[reprise.InstanceID]run // the last status of each
 	oldJobs  []string                   // the paths of the jobs that have run under the old rules
 	notes    []note
@@ -68,7 +69,7 @@ func newOrder(r *trial, p Program) *order {
 	o.program.Steps, o.root = named(o.name, p.Steps), reprise.InstanceID(o.name)
 	o.ending, o.purged = make(chan struct{}), map[reprise.InstanceID]run{}
 	o.tally, o.raised, o.replies = Tally{}, map[string]bool{}, map[string][]receipt{}
-	o.messages = map[string][]sentMessage{}
+	o.messages, o.unheard = map[string][]sentMessage{}, map[string]bool{}
 	o.ledger.owners = map[reprise.InstanceID][]reprise.InstanceID{o.root: nil}
 	for _, s := range flat(o.program.Steps) {
 		o.steps[s.Path] = s
@@ -217,10 +218,12 @@ func (o *order) send(ctx context.Context, s Step) {
 			return
 		}
 		reply, err := client.Update(ctx, o.client, root, updateOf(s), value)
-		if o.note("update %s: %q, %v", s.Path, reply, err); err == nil {
-			o.mu.Lock()
+		o.note("update %s: %q, %v", s.Path, reply, err)
+		o.mu.Lock()
+		if o.unheard[s.Path] = err != nil && (o.unheard[s.Path] || !errors.Is(err, client.ErrNotTaken)); err == nil {
 			o.replies[s.Path], o.messages[s.Path] = append(o.replies[s.Path], reply), append(o.messages[s.Path], sent)
-			o.mu.Unlock()
+		}
+		if o.mu.Unlock(); err == nil {
 			return
 		}
 	}

@@ -108,3 +108,27 @@ func TestChildThatEndsBeforeARerunBelongsToTheLifeBefore(t *testing.T) {
 		}},
 	}})
 }
+
+// The operator drops a second update, which the run has never answered. The first one came before the step, and stays.
+func TestDropOfAnUnansweredUpdateLeavesAnEarlierOne(t *testing.T) {
+	check(t, Case{With: []Feature{OldRules, Guarded, Reruns, ReadsCode}, Programs: []Program{
+		{Number: 21, Then: []Repair{{Do: Rerun, Back: 86}, {Do: RerunLast, Back: 13}}, Steps: []Step{
+			{Do: Fallback, Steps: []Step{
+				{Do: Refunding, Steps: []Step{
+					{Do: Update},
+					{Do: Update},
+				}},
+			}},
+			{Do: Sequence, Fates: []Fate{{Do: Cancel, At: Decided, N: 3}}, Steps: []Step{
+				{Do: Fallback, Steps: []Step{
+					{Do: Signal},
+					{Do: Charge, Fates: []Fate{{Do: Cancel, At: Rewound, N: 1}}},
+					{Do: Signal, Fates: []Fate{{Do: Cancel, At: Passed, N: 4}}},
+					{Do: Signal},
+				}},
+				{Do: Charge, With: []Feature{ScheduleToClose}},
+			}},
+			{Do: Charge, With: []Feature{NoUndo, DownTwice}},
+		}},
+	}})
+}
