@@ -46,6 +46,7 @@ import (
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/replay"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
@@ -317,6 +318,8 @@ func (n *Node) openLog() (err error) {
 		Self: n.self, Dir: n.data.RaftDir(), FS: n.cfg.FS, Network: n.net, Logger: n.log, OnFatal: n.fatal, Sleeper: idle.Of(n.ctx),
 		CatchUpBytes: n.cfg.CatchUpDisk, SnapshotRate: n.cfg.SnapshotRate,
 		EntryFilesFrom: 96 << 10, // entries of small turns stay below that, and need only one fsync
+		ValueFilesFrom: 32 << 10, // a smaller value costs less than another fsync
+		MayFileValues:  func() bool { return n.layouts.FormatLevel() >= history.ValueFilesLevel },
 		TimeFsync: func(took time.Duration) {
 			n.metrics.Fsync(took)
 			n.disk.Observe(took)
@@ -475,6 +478,9 @@ func (n *Node) StaleRejected() uint64 { return n.host.SkippedWrites() }
 // State reads what this node's replicas have applied, for checks of a whole store. The keys of
 // partition p begin with p in 4 bytes, big-endian. It must not be used after Stop.
 func (n *Node) State() pebble.Reader { return n.host.State() }
+
+// Values returns the files without which the large values of [Node.State] cannot be read.
+func (n *Node) Values() *valuefiles.Files { return n.host.Values() }
 
 // fatal reports an error after which the node must not serve any more.
 func (n *Node) fatal(err error) {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"math/bits"
 	"slices"
 
@@ -67,6 +68,40 @@ type payloadBase struct {
 
 // Bases returns how many payloads the record lists to compare the next ones with.
 func (r *Record) Bases() int { return len(r.bases) }
+
+// PayloadBases are the bases of a record at one moment. Any goroutine may use them.
+type PayloadBases struct{ all []payloadBase }
+
+// PayloadBases returns the present bases.
+func (r *Record) PayloadBases() PayloadBases { return PayloadBases{r.bases} }
+
+// HasLongPayload reports whether the payload of an event needs more than one piece, if it is stored whole.
+func HasLongPayload(e history.Event) bool {
+	return len(history.PayloadOf(e.Body)) > rows.UnsplitBytes && isLarge(e)
+}
+
+// LongRows guesses which long payloads of the next episode will be stored whole: those that resemble no earlier one. It
+// returns the values of their rows, each of which is head and one of rests.
+func (b PayloadBases) LongRows(events []history.Event) iter.Seq2[[]byte, [][]byte] {
+	return func(yield func(head []byte, rests [][]byte) bool) {
+		earlier := slices.Clone(b.all)
+		for _, e := range events {
+			if !HasLongPayload(e) {
+				continue
+			}
+			p := history.PayloadOf(e.Body)
+			next := payloadBase{sum: xxhash.Sum64(p)}
+			if slices.ContainsFunc(earlier, func(b payloadBase) bool { return b.sum == next.sum }) {
+				continue
+			}
+			next.sketch = delta.SketchOf(p)
+			similar := slices.ContainsFunc(earlier, func(b payloadBase) bool { return 2*next.sketch.Shared(b.sketch) >= len(b.sketch) })
+			if earlier = append(earlier, next); !similar && !yield(rows.Parts(p)) {
+				return
+			}
+		}
+	}
+}
 
 // indexOfBase returns where a base is, or -1. Bases are in the order of their IDs.
 func indexOfBase(bases []payloadBase, id payloadID) int {

@@ -39,14 +39,15 @@ func (a asideReplicas) add(g GroupID, id ServerID) error {
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("set replica aside: %w", err)
 	}
-	if err := errors.Join(fs.RemoveAll(dir), fs.MkdirAll(dir, dirMode), h.state.Flush()); err != nil {
+	values := fs.PathJoin(dir, valuesDir)
+	if err := errors.Join(fs.RemoveAll(dir), fs.MkdirAll(values, dirMode), h.state.Flush()); err != nil {
 		return fmt.Errorf("set replica aside: %w", err)
 	}
 	logDir, stateDir := fs.PathJoin(dir, "log"), fs.PathJoin(dir, "state")
 	span := pebble.WithRestrictToSpans([]pebble.CheckpointSpan{{Start: groupStart(g), End: groupEnd(g)}})
 	logOptions, stateOptions := h.logStoreOptions(), h.storeOptions()
 	stateOptions.DisableWAL = true
-	err := errors.Join(h.log.checkpoint(g, logDir, span), h.state.Checkpoint(stateDir, span))
+	err := errors.Join(h.log.checkpoint(g, logDir, span), h.state.Checkpoint(stateDir, span), h.values.Link(uint32(g), values))
 	if err == nil {
 		err = errors.Join(a.keepOnly(logDir, logOptions, g), a.keepOnly(stateDir, stateOptions, g))
 	}

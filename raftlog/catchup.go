@@ -130,7 +130,7 @@ func (g *Group) spare(to uint64) uint64 {
 	for _, m := range g.followers() {
 		after, ok := g.needs(m)
 		// For a follower that is only away, a log that is larger than the state is worse than a snapshot.
-		if ok && after <= spared && (m.stage != "" || g.log.bytesAfter(after) < g.host.stateBytes(groupStart(g.id), groupEnd(g.id))) {
+		if ok && after <= spared && (m.stage != "" || g.log.bytesAfter(after) < g.wholeStateBytes()) {
 			spared = max(after, 1) - 1 // Raft reads the entry before those that it sends
 		}
 	}
@@ -205,6 +205,12 @@ func (h *Host) catchUpBudget(kept int64) (int64, error) {
 }
 
 func marginOf(disk vfs.DiskUsage) uint64 { return min(diskMargin, disk.TotalBytes/4) }
+
+// wholeStateBytes returns about how much a snapshot has. The values of the log may be garbage, and do not count.
+func (g *Group) wholeStateBytes() int64 {
+	values := g.host.values.Bytes()[uint32(g.id)] - g.log.bytesAfter(0)
+	return g.host.stateBytes(groupStart(g.id), groupEnd(g.id)) + max(values, 0)
+}
 
 // stateBytes returns about how much disk space the rows between two keys take.
 func (h *Host) stateBytes(from, to []byte) int64 {

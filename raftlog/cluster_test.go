@@ -276,24 +276,20 @@ func testBatch(g GroupID, keysAndValues ...string) []byte {
 
 // read returns the value of a key in a node's state, "" if there is none.
 func (n *testNode) read(g GroupID, key string) string {
-	v, closer, err := n.host.state.Get(testKey(g, key))
-	if err != nil {
-		return ""
-	}
-	defer closer.Close()
+	v, _ := n.host.values.Get(n.host.state, testKey(g, key))
 	return string(v)
 }
 
 // contents returns a hash of a group's state, including the record.
 func (n *testNode) contents(g GroupID) uint64 {
-	it, err := n.host.state.NewIter(&pebble.IterOptions{LowerBound: groupStart(g), UpperBound: groupEnd(g)})
+	it, err := n.host.groupIter(g)
 	if err != nil {
 		n.c.t.Fatal(err)
 	}
 	defer it.Close()
 	hash, row := xxhash.New(), []byte(nil)
 	for ok := it.First(); ok; ok = it.Next() {
-		row = appendBytes(appendBytes(row[:0], it.Key()), it.Value())
+		row = appendBytes(appendBytes(row[:0], it.Key()), valueAt(n.c.t, it))
 		_, _ = hash.Write(row) // never fails
 	}
 	return hash.Sum64()

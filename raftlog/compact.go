@@ -31,6 +31,10 @@ func (g *Group) Barrier() (index uint64, err error) {
 	if run == nil {
 		return 0, ErrClosed
 	}
+	if l := g.machine.currentLeadership(); l != nil && l.pause(run.ctx) {
+		l.values.closeFiles() // or the entries after the barrier would keep older values
+		l.resume()
+	}
 	f := run.apply(encodeBarrier())
 	if err := f.Error(); err != nil {
 		return 0, fmt.Errorf("write a barrier to the log of group %d: %w", g.id, err)
@@ -71,6 +75,9 @@ func (h *Host) Compact(ctx context.Context, through map[GroupID]uint64) error {
 		return err
 	}
 	if err := h.log.sweep(h.log.files.EraseBefore); err != nil {
+		return err
+	}
+	if err := h.sweeper.erase(ctx); err != nil {
 		return err
 	}
 	if err := h.dropRecycled(); err != nil {

@@ -72,6 +72,12 @@ type Config struct {
 	ScrubRate int64
 	// EntryFilesFrom is the size from which a write of entries goes to the files beside the log store. With 0, none does.
 	EntryFilesFrom int
+	// ValueFilesFrom is the size from which the value of a row goes to a file, and not through the log. With 0, none does.
+	ValueFilesFrom int
+	// ValueFileBytes is the size after which the next such file begins (16 MiB).
+	ValueFileBytes int64
+	// MayFileValues reports whether all replicas know such files. Nil: they do.
+	MayFileValues func() bool
 	// TruncateEntries is the smallest number of entries that are deleted at once (1000), unless they have 16 MiB.
 	TruncateEntries int
 	// CacheBytes is how much of the files of both stores is kept in memory (64 MiB).
@@ -123,6 +129,8 @@ type Faults struct {
 	MarkUnsynced bool
 	// FollowUnsynced lets a deposed leader confirm entries before their fsync has ended.
 	FollowUnsynced bool
+	// SweepLoggedValues deletes values although entries of the log refer to them.
+	SweepLoggedValues bool
 	// RefuseProposal returns whether to drop this proposal, as an enqueue timeout of Raft
 	// does. The next one is accepted. This can happen in production, so it is harmless
 	// unless a check is switched off.
@@ -174,6 +182,7 @@ func (c Config) filled() Config {
 	def(&c.TrailingLogBytes, 32<<20)
 	def(&c.ScrubEvery, 24*time.Hour)
 	def(&c.ScrubRate, 4<<20)
+	def(&c.ValueFileBytes, 16<<20)
 	def(&c.TruncateEntries, 1000)
 	def(&c.CacheBytes, 64<<20)
 	def(&c.MemTableBytes, 16<<20)

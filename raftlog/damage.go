@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 )
 
@@ -25,7 +26,7 @@ func (h *Host) checkReplicas() error {
 			return err
 		}
 	}
-	return h.dropForeignState()
+	return errors.Join(h.dropForeignState(), h.dropForeignValues())
 }
 
 // replicasOnDisk returns the groups that have rows in the log store, or have lost them.
@@ -97,6 +98,15 @@ func (h *Host) readReplica(g GroupID) (*groupLog, record, mark, error) {
 		// A crash left the mark of a replica that was replaced.
 		k = mark{}
 	}
+	if log.lostValues, err = h.values.Missing(h.state, uint32(g)); err != nil {
+		return nil, record{}, mark{}, h.corrupt("state store", err)
+	}
+	if k.onlyVoter { // the rest of its data is all that there is, so it runs
+		for _, id := range log.lostValues {
+			h.values.NoteDamaged(id, os.ErrNotExist)
+		}
+		log.lostValues = nil
+	}
 	return log, rec, k, nil
 }
 
@@ -107,6 +117,8 @@ func damage(log *groupLog, rec record, k mark) string {
 		return "it was quarantined: " + log.diverged
 	case k.stale != "":
 		return k.stale
+	case len(log.lostValues) > 0:
+		return fmt.Sprintf("%d of its files in the folder %s are gone", len(log.lostValues), valuesDir)
 	case log.term == 0 && held == 0 && (k.term > 0 || k.last > 0):
 		return fmt.Sprintf("its log is gone, but reached %d before", k.last)
 	case log.term < k.term:

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/raftlog/internal/scrub"
 )
 
@@ -166,7 +167,7 @@ func (d *damagedFiles) forgetDeleted() {
 	h := d.host
 	for name := range d.notes.Read().Damaged {
 		path := h.fs.PathJoin(h.cfg.Dir, name)
-		if _, err := h.fs.Stat(path); errors.Is(err, os.ErrNotExist) && !h.usesTable(path) {
+		if _, err := h.fs.Stat(path); errors.Is(err, os.ErrNotExist) && !h.usesTable(path) && !h.usesValues(path) {
 			d.update(func(n *scrub.Notes) { delete(n.Damaged, name) })
 			h.cfg.Logger.Info("a damaged file was deleted, because nothing needs it any more", "file", path)
 		}
@@ -179,6 +180,16 @@ func (h *Host) usesTable(path string) bool {
 		tables, err := s.Tables()
 		return err != nil || slices.ContainsFunc(tables, func(number uint64) bool { return s.Path(number) == path })
 	})
+}
+
+// usesValues reports whether the state may still need a file for its values.
+func (h *Host) usesValues(path string) bool {
+	id, ok := valuefiles.FileNamed(h.fs.PathBase(path))
+	if !ok {
+		return false
+	}
+	owners, err := valuefiles.Owners(h.state, id)
+	return err != nil || len(owners) > 0
 }
 
 // preventStall gives up shortly before failing compactions make Pebble block all writes, for ever.

@@ -9,13 +9,17 @@ import (
 )
 
 // DiskUse returns how much disk space the files of the log store and of the state store take. These
-// are also files that Pebble keeps for later use or has not deleted yet, which its own figures lack.
+// are also files that Pebble keeps for later use or has not deleted yet, which its own figures lack. The state includes
+// the files of values.
 func (h *Host) DiskUse() (log, state int64, err error) {
 	log, err = h.diskUseOf("log")
 	if err != nil {
 		return 0, 0, err
 	}
 	state, err = h.diskUseOf("state")
+	for _, bytes := range h.values.Bytes() {
+		state += bytes
+	}
 	return log, state, err
 }
 

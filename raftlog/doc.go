@@ -9,6 +9,7 @@
 //   - the log store for all groups, a Pebble with a WAL; one fsync commits the entries of
 //     many groups
 //   - the state store for all groups, a Pebble without a WAL, because the Raft log is its WAL
+//   - files with the large values of both, which take no other way: see values.go
 //   - a small file of marks, which shows whether the log store has lost its end
 //
 // A [Group] is this node's replica of one group, with the hashicorp/raft that drives it. A

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"iter"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // MaxEntryBytes is the size of the largest batch that can be proposed.
@@ -26,6 +29,8 @@ const (
 	// kindRecover begins a lineage. It raises the epoch by a large step, because lost
 	// replicas may have opened epochs that this log does not have.
 	kindRecover entryKind = 3
+	// kindValues is a write whose batch has references to values in files; see values.go.
+	kindValues entryKind = 4
 )
 
 // A command is one version byte, one kind byte, and
@@ -33,12 +38,14 @@ const (
 //	open:    nonce (16 bytes)
 //	write:   epoch (8), sequence number (8), Repr of a Pebble batch
 //	recover: step of the epoch (8)
+//	values:  epoch (8), sequence number (8), stored size of the values (4), Repr of a Pebble batch
 //
 // All integers are big-endian.
 const (
-	openBytes        = 2 + 16
-	writeHeaderBytes = 2 + 8 + 8
-	recoverBytes     = 2 + 8
+	openBytes         = 2 + 16
+	writeHeaderBytes  = 2 + 8 + 8
+	recoverBytes      = 2 + 8
+	valuesHeaderBytes = writeHeaderBytes + 4
 )
 
 // nonce identifies one Open.
@@ -63,6 +70,35 @@ func encodeWrite(epoch, sequence uint64, batch []byte) []byte {
 	binary.BigEndian.PutUint64(header[2:], epoch)
 	binary.BigEndian.PutUint64(header[10:], sequence)
 	return bytes.Join([][]byte{header[:], batch}, nil) // unlike make, it does not clear the memory first
+}
+
+// encodeWriteWithValues returns a command with the epoch and the sequence number of a write.
+func encodeWriteWithValues(write []byte, valueBytes int, batch []byte) []byte {
+	command := append(make([]byte, 0, valuesHeaderBytes+len(batch)), entryVersion, byte(kindValues))
+	command = binary.BigEndian.AppendUint32(append(command, write[2:writeHeaderBytes]...), uint32(valueBytes))
+	return append(command, batch...)
+}
+
+// valueBytesIn returns how many bytes the values of a command take in files.
+func valueBytesIn(command []byte) int {
+	if len(command) < valuesHeaderBytes || command[0] != entryVersion || entryKind(command[1]) != kindValues {
+		return 0
+	}
+	return int(binary.BigEndian.Uint32(command[writeHeaderBytes:]))
+}
+
+// refsIn returns the rows of a command that refer to values in files.
+func refsIn(command []byte) iter.Seq2[[]byte, valuefiles.Ref] {
+	return func(yield func(key []byte, ref valuefiles.Ref) bool) {
+		if valueBytesIn(command) == 0 {
+			return
+		}
+		for op := range operationsOf(command[valuesHeaderBytes:]) {
+			if ref, ok := valuefiles.RefIn(op.value); ok && op.kind == pebble.InternalKeyKindSet && !yield(op.key, ref) {
+				return
+			}
+		}
+	}
 }
 
 // encodeBarrier returns a write without an epoch, which every release skips. Raft's own barrier would count for
@@ -95,15 +131,19 @@ func decodeEntry(b []byte) (entry, error) {
 			return entry{}, fmt.Errorf("open entry has %d bytes", len(b))
 		}
 		return entry{kind: kind, nonce: nonce(b[2:])}, nil
-	case kindWrite:
-		if len(b) < writeHeaderBytes {
+	case kindWrite, kindValues:
+		header := writeHeaderBytes
+		if kind == kindValues {
+			header = valuesHeaderBytes
+		}
+		if len(b) < header {
 			return entry{}, fmt.Errorf("write entry has %d bytes", len(b))
 		}
 		return entry{
 			kind:     kind,
 			epoch:    binary.BigEndian.Uint64(b[2:]),
 			sequence: binary.BigEndian.Uint64(b[10:]),
-			batch:    b[writeHeaderBytes:],
+			batch:    b[header:],
 		}, nil
 	case kindRecover:
 		if len(b) != recoverBytes {
@@ -143,6 +183,9 @@ func checkBatch(g GroupID, repr []byte) (err error) {
 		}
 		if !ownKey(g, key) {
 			return fmt.Errorf("%w: key %x does not belong to group %d", ErrBadBatch, key, g)
+		}
+		if _, ok := valuefiles.RefIn(value); ok {
+			return fmt.Errorf("%w: the value of %x looks like a reference to a file", ErrBadBatch, key)
 		}
 		switch kind {
 		case pebble.InternalKeyKindSet, pebble.InternalKeyKindDelete, pebble.InternalKeyKindSingleDelete, pebble.InternalKeyKindDeleteSized:

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // freezePatience is how long Freeze waits while this node installs a snapshot of another group. The
@@ -16,7 +16,7 @@ const freezePatience = 50 * time.Millisecond
 // leadership with the given sequence number. The iterator stays valid after the leadership has
 // ended, until it is closed; close it before the host. It fails if another entry was applied since, or
 // if it would have to wait for more than a moment.
-func (l *Leadership) Freeze(sequence uint64) (*pebble.Iterator, error) {
+func (l *Leadership) Freeze(sequence uint64) (*valuefiles.Iterator, error) {
 	g := l.group
 	select {
 	case g.host.streams <- struct{}{}:
@@ -38,9 +38,13 @@ func (l *Leadership) Freeze(sequence uint64) (*pebble.Iterator, error) {
 	return it, nil
 }
 
-func recordIn(it *pebble.Iterator, g GroupID) (record, error) {
+func recordIn(it *valuefiles.Iterator, g GroupID) (record, error) {
 	if !it.SeekGE(recordKey(g)) || string(it.Key()) != string(recordKey(g)) {
 		return record{}, errors.Join(errors.New("it has no record"), it.Error())
 	}
-	return decodeRecord(it.Value())
+	value, err := it.Value()
+	if err != nil {
+		return record{}, err
+	}
+	return decodeRecord(value)
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // A frozen state has exactly the entries up to the one that was named, whatever comes later.
@@ -60,13 +60,22 @@ func TestFreezeDuringInstall(t *testing.T) {
 }
 
 // rowsOf returns the rows of an iterator as text.
-func rowsOf(t *testing.T, it *pebble.Iterator) (text string) {
+func rowsOf(t *testing.T, it *valuefiles.Iterator) (text string) {
 	t.Helper()
 	for ok := it.First(); ok; ok = it.Next() {
-		text += fmt.Sprintf("%x = %x\n", it.Key(), it.Value())
+		text += fmt.Sprintf("%x = %x\n", it.Key(), valueAt(t, it))
 	}
 	if err := it.Error(); err != nil {
 		t.Fatal(err)
 	}
 	return text
+}
+
+func valueAt(t *testing.T, it *valuefiles.Iterator) []byte {
+	t.Helper()
+	value, err := it.Value()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return value
 }

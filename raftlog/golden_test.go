@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/s2"
 
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/raftlog/internal/entryfiles"
 )
 
@@ -87,6 +88,9 @@ func forms() map[string]form {
 	entryValue := make([]byte, entryValueHeader+len(goldenLog.Data))
 	putEntryValue(entryValue, &goldenLog)
 	place := entryfiles.Place{File: 9, Offset: 1 << 20, Size: 100_000, Sum: 0xfeedface, Earlier: 2}
+	block := valuefiles.Compress(nil, []byte("v"))
+	block.Number, block.Offset = 9, 1<<20
+	withRef := testBatch(7, "k", string(block.AppendTo(nil)))
 	meta := &raft.SnapshotMeta{
 		Version: raft.SnapshotVersionMax, ID: "3-258", Index: 258, Term: 3, ConfigurationIndex: 1, Configuration: goldenConfig,
 	}
@@ -113,11 +117,16 @@ func forms() map[string]form {
 			err := viewEntryValue(258, b, &l)
 			p, _, _ := placeIn(b)
 			return [2]any{l, p}, err
-		}, [2]any{stubOfSize(&goldenLog, place.Size), place}},
+		}, [2]any{stubOfSize(&goldenLog, place.Size, 0), place}},
 		"open": {encodeOpen(nonce{1, 2, 3}), func(b []byte) (any, error) { return decodeEntry(b) },
 			entry{kind: kindOpen, nonce: nonce{1, 2, 3}}},
 		"write": {goldenLog.Data, func(b []byte) (any, error) { return decodeEntry(b) },
 			entry{kind: kindWrite, epoch: 257, sequence: 4, batch: testBatch(7, "k", "v")}},
+		"write-with-values": {encodeWriteWithValues(goldenLog.Data, 3, withRef), func(b []byte) (any, error) { return decodeEntry(b) },
+			entry{kind: kindValues, epoch: 257, sequence: 4, batch: withRef}},
+		"value-owner-key": {valuefiles.OwnerKey(testKey(7, "k"), block.Ref), func(b []byte) (any, error) { return valuefiles.IsOwnerKey(b), nil }, true},
+		"values": {encodeValues(nil, goldenFrame, []valuefiles.Block{block}), framed(func(_ frame, d decoder) ([]valuefiles.Block, error) { return decodeValues(d) }),
+			[]valuefiles.Block{block}},
 		"backup-barrier": {encodeBackupBarrier(), func(b []byte) (any, error) { return decodeEntry(b) },
 			entry{kind: kindWrite, sequence: 1, batch: []byte{}}},
 		"barrier": {encodeBarrier(), func(b []byte) (any, error) { return decodeEntry(b) },
@@ -206,7 +215,7 @@ func TestGolden(t *testing.T) {
 func TestDamagedFormsAreRefused(t *testing.T) {
 	for name, f := range forms() {
 		switch name {
-		case "entry-key", "entry-value", "filed-entry-value", "open", "write", "recover", "barrier", "backup-barrier", "record", "snapshot-row":
+		case "entry-key", "entry-value", "filed-entry-value", "open", "write", "write-with-values", "value-owner-key", "recover", "barrier", "backup-barrier", "record", "snapshot-row":
 			continue // Pebble has checksums for these
 		}
 		for bit := range 8 * len(f.encoded) {

@@ -31,6 +31,7 @@ type Group struct {
 	installs    installs
 	elections   atomic.Uint64 // that this replica started
 	leaderships atomic.Uint64 // that this replica had
+	loggedBytes atomic.Uint64 // of the batches that it has proposed, without the values in files
 	damagedAt   atomic.Uint64 // the last applied entry whose data was found damaged; see [Group.dropDamaged]
 
 	// lifecycle (capacity 1) is held while Raft is stopped or started, and while the log is truncated.
@@ -50,6 +51,9 @@ func newGroup(h *Host, id GroupID, lead func(context.Context, *Leadership)) (*Gr
 	log, err := openGroupLog(h.log, id, rec.applied, h.cfg.LogCacheBytes, h.failed)
 	if err == nil {
 		err = log.dropTorn()
+	}
+	if err == nil {
+		err = log.claimStored()
 	}
 	if err != nil {
 		return nil, err
@@ -87,6 +91,13 @@ func (g *Group) close() {
 	if run != nil {
 		run.stop()
 	}
+	g.machine.holdState()() // waits for a sweep
+}
+
+func (g *Group) isClosed() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.closed
 }
 
 // Blank reports whether the replica has neither a term nor a log yet.
@@ -310,7 +321,7 @@ func (g *Group) Leader() (ServerID, uint64) {
 	return ServerID(id), term
 }
 
-// State returns a reader of what this replica has applied.
+// State returns a reader of what this replica has applied. Large values need [Host.Values].
 func (g *Group) State() pebble.Reader { return g.host.state }
 
 // nodeLost passes the hint that a process is gone to this group.

@@ -16,6 +16,7 @@ type reply = func([]byte, error)
 func (h *Host) handle() {
 	n := h.cfg.Network
 	n.Handle(methodAppend, h.guard(h.handleAppend))
+	n.Handle(methodValues, h.guard(h.handleValues))
 	n.Handle(methodVote, h.guard(h.handleVote))
 	n.Handle(methodPreVote, h.guard(h.handlePreVote))
 	n.Handle(methodTimeout, h.guard(h.handleTimeout))
@@ -98,6 +99,9 @@ func (h *Host) handleAppend(from peer.NodeID, body []byte, answer reply) {
 				return nil, err
 			}
 			group.log.skipSnapshot(request)
+			if err := group.log.claimValues(request.Entries); err != nil { // before Raft deletes a conflicting end for them
+				return nil, err
+			}
 			if run.applyPause.holds(request.Entries) {
 				request.LeaderCommitIndex = 0
 			}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprise-run/reprise/internal/journal"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/raftlog/internal/entryfiles"
 	"github.com/reprise-run/reprise/raftlog/internal/flow"
 )
@@ -28,6 +29,8 @@ type Host struct {
 	marks *marks
 	log   *logStore
 	state *pebble.DB
+	// values has the large values of the state and of the logs.
+	values *valuefiles.Files
 
 	files    *damagedFiles
 	scrubber *scrubber
@@ -51,9 +54,10 @@ type Host struct {
 	cause       atomic.Pointer[error] // the first error that was fatal
 	skipped     atomic.Uint64
 
-	aside  asideReplicas
-	freer  spaceFreer
-	noRoom atomic.Bool // a compaction has failed for lack of space, since the flusher's last round
+	aside   asideReplicas
+	freer   spaceFreer
+	sweeper valueSweeper
+	noRoom  atomic.Bool // a compaction has failed for lack of space, since the flusher's last round
 
 	journalBytes atomic.Uint64 // what the journal of each replica may take; 0: not known
 
@@ -81,6 +85,7 @@ func newHost(cfg Config) *Host {
 	}
 	h.aside, h.freer.host, h.freer.asked = asideReplicas{h, cfg.FS.PathJoin(cfg.Dir, "aside")}, h, make(chan struct{}, 1)
 	h.fs = &diskFS{FS: cfg.FS, stall: cfg.StallTimeout, fatal: h.end, timed: cfg.TimeFsync}
+	h.sweeper = valueSweeper{host: h, due: make(chan struct{}, 1), sweeping: make(chan struct{}, 1)}
 	h.open, h.closing = context.WithCancel(context.Background())
 	h.files, h.scrubber = newDamagedFiles(h), &scrubber{host: h, passing: make(chan struct{}, 1)}
 	return h
@@ -253,6 +258,9 @@ func (h *Host) wipeState(g GroupID) error {
 	if err == nil {
 		err = h.state.Flush()
 	}
+	if err == nil {
+		err = h.values.Drop(uint32(g))
+	}
 	if err != nil {
 		err = fmt.Errorf("wipe state of group %d: %w", g, err)
 		h.fatal(err)
@@ -286,6 +294,9 @@ func (h *Host) SkippedWrites() uint64 { return h.skipped.Load() }
 
 // State returns a reader of the state store of all groups.
 func (h *Host) State() pebble.Reader { return h.state }
+
+// Values returns the files without which the large values of the state cannot be read.
+func (h *Host) Values() *valuefiles.Files { return h.values }
 
 // closeTimeout is how long Close waits for snapshots.
 const closeTimeout = 3 * time.Second

@@ -179,7 +179,9 @@ func (g *Group) replace(o offer, files []string, applied uint64) (verdict, error
 		return v, err
 	}
 	if applied > g.machine.record().applied {
-		if err := h.ingest(g.id, files); err != nil {
+		release := g.machine.holdState()
+		err := h.ingest(g.id, files)
+		if release(); err != nil {
 			return v, err
 		}
 		if err := g.machine.reload(); err != nil {

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/internal/journal"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // journalGroup begins the keys of the replicas' journals in the state store.
@@ -38,7 +38,7 @@ func (h *Host) AnnounceBackup(id GroupID) {
 }
 
 // PositionOf names a state that [Leadership.Freeze] has returned, in the same way on all replicas. It moves the iterator.
-func PositionOf(frozen *pebble.Iterator, g GroupID) ([]byte, error) {
+func PositionOf(frozen *valuefiles.Iterator, g GroupID) ([]byte, error) {
 	rec, err := recordIn(frozen, g)
 	if err != nil {
 		return nil, fmt.Errorf("read the position of group %d: %w", g, err)

@@ -34,7 +34,7 @@ func (n *testNode) follow(from journaled) (now journaled, covered bool) {
 	}
 	now.rows = map[string]string{}
 	for it.Next() {
-		now.rows[string(it.Key())] = string(it.Value())
+		now.rows[string(it.Key())] = string(valueAt(t, it))
 	}
 	rows, r := maps.Clone(from.rows), journal.Reader{State: it, Group: 1, Since: from.position, Now: now.position, Memory: 4000}
 	err = r.Each(nil, func(key, end, value []byte) bool {

@@ -63,10 +63,10 @@ func (run *raftRun) openEpoch() bool {
 func (run *raftRun) lead(o opening) bool {
 	g := run.group
 	g.log.unsynced.ledTerm.Store(o.term)
-	l := newLeadership(g, o)
+	l := newLeadership(run, o)
 	g.machine.setLeadership(l)
 	g.host.cfg.Logger.Debug("became leader", "group", g.id, "epoch", l.epoch, "term", l.term)
-	futures := make(chan raft.ApplyFuture, maxQueuedProposals)
+	futures := make(chan handedProposal, maxQueuedProposals)
 	run.spawn(func() { l.propose(run, futures) })
 	run.spawn(func() { l.watch(futures) })
 	ctx, cancel := context.WithCancel(run.ctx)

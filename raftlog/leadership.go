@@ -26,6 +26,7 @@ type Leadership struct {
 	group    *Group
 	epoch    uint64
 	term     uint64
+	values   *valueWriter
 	queue    chan proposal
 	advanced chan struct{} // capacity 1
 
@@ -54,9 +55,16 @@ type proposal struct {
 	command  []byte
 }
 
-func newLeadership(g *Group, o opening) *Leadership {
+// handedProposal is a proposal that Raft has. Until it has stored the entry, pins keep the values.
+type handedProposal struct {
+	future raft.ApplyFuture
+	pins   pins
+}
+
+func newLeadership(run *raftRun, o opening) *Leadership {
 	return &Leadership{
-		group:    g,
+		group:    run.group,
+		values:   &valueWriter{run: run, term: o.term},
 		epoch:    o.epoch,
 		term:     o.term,
 		queue:    make(chan proposal, maxQueuedProposals),
@@ -74,8 +82,8 @@ func (l *Leadership) Epoch() uint64 { return l.epoch }
 func (l *Leadership) Group() *Group { return l.group }
 
 // Propose proposes the Repr of a Pebble batch and returns its sequence number. Every key
-// must begin with the group's ID and have a table byte other than 0. Propose copies the bytes,
-// and does not wait. Only one goroutine may call it. An error ends the leadership.
+// must begin with the group's ID and have a table byte other than 0, and no value may look like a [valuefiles.Ref].
+// Propose copies the bytes, and does not wait. Only one goroutine may call it. An error ends the leadership.
 func (l *Leadership) Propose(batch []byte) (uint64, error) {
 	if err := checkBatch(l.group.id, batch); err != nil {
 		l.end(err)
@@ -118,7 +126,7 @@ func (l *Leadership) Advanced() <-chan struct{} { return l.advanced }
 // RoundTrip returns the time that the network has lately taken to the nearest follower and back; 0 if that is not known.
 func (l *Leadership) RoundTrip() time.Duration { return l.group.roundTrip.Quickest() }
 
-// State returns a reader of what this replica has applied.
+// State returns a reader of what this replica has applied. Large values need [Host.Values].
 func (l *Leadership) State() pebble.Reader { return l.group.host.state }
 
 // Confirm is the read check. It returns nil only if this replica led the group under this
@@ -174,7 +182,7 @@ const lateRefusal = 50 * time.Millisecond
 
 // propose hands the queued proposals to Raft, in order, and their futures to watch. It
 // returns when the leadership is over.
-func (l *Leadership) propose(run *raftRun, futures chan<- raft.ApplyFuture) {
+func (l *Leadership) propose(run *raftRun, futures chan<- handedProposal) {
 	defer close(futures)
 	refuse := l.group.host.cfg.Faults.RefuseProposal
 	for {
@@ -190,20 +198,29 @@ func (l *Leadership) propose(run *raftRun, futures chan<- raft.ApplyFuture) {
 			if !l.pause(run.ctx) {
 				return
 			}
-			future := run.apply(p.command)
+			command, held, err := l.values.extract(p.command)
+			if err != nil {
+				l.resume()
+				held.release()
+				l.end(err)
+				return
+			}
+			l.group.loggedBytes.Add(uint64(len(command) - writeHeaderBytes))
+			future := run.apply(command)
 			l.handed = p.sequence
 			l.resume()
-			futures <- future
+			futures <- handedProposal{future, held}
 		}
 	}
 }
 
 // watch ends the leadership when Raft refuses a proposal. It ignores success: a proposal
 // counts only when it is applied.
-func (l *Leadership) watch(futures <-chan raft.ApplyFuture) {
-	for f := range futures {
-		if err := f.Error(); err != nil {
+func (l *Leadership) watch(futures <-chan handedProposal) {
+	for p := range futures {
+		if err := p.future.Error(); err != nil {
 			l.end(err)
 		}
+		p.pins.release()
 	}
 }

@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
 
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/raftlog/internal/entryfiles"
 )
 
@@ -24,6 +26,7 @@ type logStore struct {
 	// files have the data of large entries; see [Config.EntryFilesFrom].
 	files     *entryfiles.Files
 	filesFrom int
+	values    *valuefiles.Files
 
 	truncated truncations
 
@@ -41,7 +44,7 @@ func (h *Host) newLogStore(db *pebble.DB) (*logStore, error) {
 	}
 	return &logStore{
 		db: db, marks: h.marks, fatal: h.fatal, damaged: h.files.note, transit: newTransit(h.cfg.TransitBytes),
-		files: files, filesFrom: h.cfg.EntryFilesFrom,
+		files: files, filesFrom: h.cfg.EntryFilesFrom, values: h.values,
 		truncated: truncations{lock: make(chan struct{}, 1), first: make(map[GroupID]uint64), oldest: make(map[GroupID]filedEntry)},
 	}, nil
 }
@@ -251,7 +254,7 @@ func viewEntryValue(index uint64, v []byte, l *raft.Log) error {
 	}
 	p, filed, err := placeIn(v)
 	if filed {
-		*l = stubOfSize(l, p.Size)
+		*l = stubOfSize(l, p.Size, 0)
 	}
 	return err
 }
@@ -259,7 +262,8 @@ func viewEntryValue(index uint64, v []byte, l *raft.Log) error {
 // goToFiles reports whether the data of a write is worth a second fsync, and a system call for each entry.
 func (s *logStore) goToFiles(logs []*raft.Log, bytes int) bool {
 	least := s.filesFrom
-	return least > 0 && bytes >= max(least, len(logs)*least/2) && onlyCommands(logs)
+	hasValues := slices.ContainsFunc(logs, func(log *raft.Log) bool { return valueBytes(log) > 0 }) // their rows must show that
+	return least > 0 && bytes >= max(least, len(logs)*least/2) && onlyCommands(logs) && !hasValues
 }
 
 // putInFiles writes the data of entries to a file, and adds their rows to a batch. Unless there is an error, call wait

@@ -29,6 +29,8 @@ type gatedDisk struct {
 	failures atomic.Int64
 	// files makes it act on the files of entries instead.
 	files atomic.Bool
+	// values makes it act on the files of values.
+	values atomic.Bool
 }
 
 // filesFrom returns the [Config].EntryFilesFrom of its node.
@@ -54,6 +56,9 @@ func (d *gatedDisk) before(op errorfs.Op) error {
 	suffix := ".log"
 	if d.files.Load() {
 		suffix = ".entries"
+	}
+	if d.values.Load() {
+		suffix = ".values"
 	}
 	if op.Kind != errorfs.OpFileSync && op.Kind != errorfs.OpFileSyncData || !strings.HasSuffix(op.Path, suffix) {
 		return nil
@@ -83,6 +88,7 @@ func newSlowCluster(t *testing.T, faults Faults, ids ...nodeID) slowCluster {
 		cfg.FS = errorfs.Wrap(cfg.FS, errorfs.InjectorFunc(c.disks[cfg.Self].before))
 		cfg.Faults, cfg.CommitTimeout, cfg.CompactAtOnce = &faults, 50*time.Millisecond, true
 		cfg.EntryFilesFrom = c.disks[cfg.Self].filesFrom()
+		cfg.ValueFilesFrom, cfg.MayFileValues = 1000, c.disks[cfg.Self].values.Load
 	}, ids...)
 	t.Cleanup(func() {
 		for _, d := range c.disks {

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/raftlog/internal/entryfiles"
 )
 
@@ -187,6 +188,9 @@ func (r *reclaimer) round() {
 	err := h.log.finishDiscards(excisePatience)
 	if r.rounds++; err == nil && (h.log.truncated.excised.Swap(false) || r.rounds%garbageRounds == 0) {
 		err = h.log.sweep(h.log.files.DropBefore)
+	}
+	if r.rounds%sweepRounds == 0 {
+		chans.Signal(h.sweeper.due)
 	}
 	if r.rounds%garbageRounds == 0 && !h.failed() {
 		err = errors.Join(err, h.limitJournals(), r.truncateLongLogs(), r.collectGarbage())

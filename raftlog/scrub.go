@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/raftlog/internal/entryfiles"
 	"github.com/reprise-run/reprise/raftlog/internal/scrub"
 )
@@ -29,7 +30,7 @@ const (
 	scrubStepBytes = 256 << 10
 )
 
-// scrubber reads all tables and large entries, so that damage is found while the other copies are intact.
+// scrubber reads all tables, large entries and values, so that damage is found while the other copies are intact.
 type scrubber struct {
 	host    *Host
 	passing chan struct{} // capacity 1: held during a pass
@@ -50,7 +51,7 @@ func (fs uncachedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error)
 	return f, err
 }
 
-// Scrub reads all tables and large entries now, at full speed. Damage is no error: see [Host.DamagedFiles].
+// Scrub reads all tables, large entries and values now, at full speed. Damage is no error: see [Host.DamagedFiles].
 func (h *Host) Scrub(ctx context.Context) error {
 	h.scrubber.urgent.Add(1)
 	defer h.scrubber.urgent.Add(-1)
@@ -94,7 +95,7 @@ func (s *scrubber) pass(ctx context.Context, anew bool) error {
 	}
 	if anew || len(h.files.notes.Read().Below) == 0 {
 		h.files.update(func(n *scrub.Notes) {
-			n.Began, n.Below = time.Now(), map[string]uint64{"log": math.MaxUint64, "state": math.MaxUint64}
+			n.Began, n.Below = time.Now(), map[string]uint64{"log": math.MaxUint64, "state": math.MaxUint64, valuesDir: math.MaxUint64}
 			for name := range n.Damaged {
 				n.Damaged[name] = false
 			}
@@ -112,6 +113,9 @@ func (s *scrubber) pass(ctx context.Context, anew bool) error {
 		if err := s.check(ctx, store); err != nil {
 			return err
 		}
+	}
+	if err := s.checkValues(ctx); err != nil {
+		return err
 	}
 	h.files.update(func(n *scrub.Notes) {
 		n.Ended = time.Now()
@@ -163,6 +167,58 @@ func (s *scrubber) check(ctx context.Context, store scrub.Store) error {
 	return nil
 }
 
+// checkValues reads the files of values that the pass has not read yet.
+func (s *scrubber) checkValues(ctx context.Context) error {
+	h, saved := s.host, time.Now()
+	below := h.files.notes.Read().Below[valuesDir]
+	save := func(n *scrub.Notes) { n.Below[valuesDir], saved = below, time.Now() }
+	defer h.files.update(save)
+	for _, g := range h.Groups() { // a damaged table was noted above
+		missing, err := h.values.Missing(h.state, uint32(g))
+		if err != nil && !pebble.IsCorruptionError(err) {
+			return err
+		}
+		for _, id := range missing {
+			h.files.keep(h.fs.PathBase(h.values.Path(id)))
+		}
+	}
+	for _, id := range slices.Backward(h.values.All()) {
+		if id.Number >= below {
+			continue
+		}
+		if err := h.checkValues(id, func(bytes int) error { return s.pace(ctx, bytes) }); err != nil {
+			return err
+		}
+		if below = id.Number; time.Since(saved) >= scrubSavePause {
+			h.files.update(save)
+		}
+	}
+	return nil
+}
+
+// checkValues reads the values of a file to which rows refer. Damage is no error: each read notes it.
+func (h *Host) checkValues(id valuefiles.File, pace func(bytes int) error) error {
+	uncache(h.fs, h.values.Path(id))
+	owners, err := valuefiles.Owners(h.state, id)
+	for i := 0; i < len(owners) && err == nil; i++ {
+		var value []byte
+		if _, value, err = h.values.Load(h.state, owners[i]); err == nil {
+			err = pace(len(value))
+		}
+	}
+	if pebble.IsCorruptionError(err) {
+		return nil
+	}
+	return err
+}
+
+// uncache takes a file out of the page cache. The reads that follow judge a failure.
+func uncache(fs vfs.FS, path string) {
+	if f, err := (uncachedFS{fs}).Open(path); err == nil {
+		_ = f.Close() // nothing was written
+	}
+}
+
 // checkEntry reads the data to which a row of the log store refers, if any.
 func (s *scrubber) checkEntry(ctx context.Context, key, value []byte) error {
 	if len(key) != entryKeyBytes {
@@ -179,9 +235,7 @@ func (s *scrubber) checkEntry(ctx context.Context, key, value []byte) error {
 	}
 	if path := h.log.files.Path(g, p); path != s.entries {
 		s.entries = path
-		if f, err := (uncachedFS{h.fs}).Open(path); err == nil { // the read below judges a failure
-			_ = f.Close() // nothing was written
-		}
+		uncache(h.fs, path)
 	}
 	err = h.log.readFiled(GroupID(g), indexIn(key), value, func([]byte) {})
 	if errors.Is(err, raft.ErrLogNotFound) {

@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/raftlog/internal/flow"
 )
 
@@ -202,7 +203,7 @@ func (s *snapshotSender) stream() error {
 		if len(rows) == 0 {
 			s.measure(it.Key())
 		}
-		value, failed := it.ValueAndErr()
+		value, failed := it.Value()
 		if failed != nil {
 			break // it.Error returns it too
 		}
@@ -282,14 +283,14 @@ func encodeFinish(f frame, stream uint64, blocks uint32, rows uint64) []byte {
 	return seal(binary.BigEndian.AppendUint64(b, rows))
 }
 
-// groupIter returns an iterator over all rows of a group.
-func (h *Host) groupIter(g GroupID) (*pebble.Iterator, error) {
+// groupIter returns an iterator over the rows of a group that all replicas have.
+func (h *Host) groupIter(g GroupID) (*valuefiles.Iterator, error) {
 	h.streams <- struct{}{}
 	defer func() { <-h.streams }()
 	return h.groupIterLocked(g)
 }
 
 // groupIterLocked is groupIter for a caller that holds h.streams.
-func (h *Host) groupIterLocked(g GroupID) (*pebble.Iterator, error) {
-	return h.state.NewIter(&pebble.IterOptions{LowerBound: groupStart(g), UpperBound: groupEnd(g)})
+func (h *Host) groupIterLocked(g GroupID) (*valuefiles.Iterator, error) {
+	return h.values.NewIter(h.state, &pebble.IterOptions{LowerBound: groupStart(g), UpperBound: groupEnd(g), SkipPoint: valuefiles.IsOwnerKey})
 }

@@ -41,7 +41,7 @@ var errCompactionRoom = errors.New("the disk has no room for a compaction")
 func (c *Config) FitDisk(diskBytes uint64) {
 	usual, part := c.filled(), max(int64(diskBytes/256), 1<<20)
 	c.MemTableBytes, c.TrailingLogBytes = min(usual.MemTableBytes, part), min(usual.TrailingLogBytes, part)
-	c.SnapshotLogBytes = min(usual.SnapshotLogBytes, 4*part)
+	c.SnapshotLogBytes, c.ValueFileBytes = min(usual.SnapshotLogBytes, 4*part), min(usual.ValueFileBytes, part)
 }
 
 // SpaceNeeded returns about how much free space the stores need for what they have already accepted: for their next
@@ -124,6 +124,7 @@ func (f *spaceFreer) pass() (failed error) {
 		}
 		failed = errors.Join(failed, g.truncate())
 	}
+	failed = errors.Join(failed, h.sweeper.sweep(h.open, wholeSweep))
 	if err := h.flusher.flush(); err != nil || len(h.DamagedFiles()) > 0 { // a compaction might wait behind one that fails
 		return errors.Join(failed, err)
 	}

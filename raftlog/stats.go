@@ -24,6 +24,7 @@ type Stats struct {
 	LastIndex   uint64
 	Snapshot    uint64 // index of the snapshot, 0: none
 	LogBytes    int64  // approximate size of the log
+	Logged      uint64 // bytes of the batches that it has proposed since the start, without the values in files
 	Skipped     uint64 // writes skipped at apply since the start
 	Installs    uint64 // snapshots installed since the start
 	Quarantined string // why, or empty
@@ -42,7 +43,7 @@ type Stats struct {
 // Stats describes the replica.
 func (g *Group) Stats() Stats {
 	s := Stats{Group: g.id, Server: g.log.server, Role: "restarting", Installs: g.installs.count.Load(),
-		Elections: g.elections.Load(), Leaderships: g.leaderships.Load(), Contact: -1}
+		Elections: g.elections.Load(), Leaderships: g.leaderships.Load(), Logged: g.loggedBytes.Load(), Contact: -1}
 	g.machine.mu.Lock()
 	rec := g.machine.rec
 	s.Skipped = g.machine.skipped

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // Stopped gives access to the stores of a node that does not run. It locks the directory, so
@@ -63,7 +64,7 @@ type Replica struct {
 	Damage  string `json:"damage,omitempty"`
 	Reached uint64 `json:"reachedIndex,omitempty"`
 	Wrong   bool   `json:"wrong,omitempty"`
-	// DamagedFiles are tables of the node, which all its replicas share. The replica still votes.
+	// DamagedFiles are tables, which all replicas of the node share, and files of values. The replica still votes.
 	DamagedFiles []string `json:"damagedFiles,omitempty"`
 }
 
@@ -116,6 +117,10 @@ func (s *Stopped) open() error {
 	}
 	if err != nil {
 		return h.corrupt("marks of the log store", err)
+	}
+	noteDamaged := func(path string, _ error) { s.noteDamaged(path) }
+	if h.values, err = valuefiles.Open(h.fs, h.fs.PathJoin(h.cfg.Dir, valuesDir), noteDamaged); err != nil {
+		return err
 	}
 	h.cache = h.newCache()
 	if err := s.openLog(true); err != nil {
@@ -186,7 +191,7 @@ func (l *groupLog) describe(rec record, k mark) (Replica, error) {
 		r.Snapshot, r.LastTerm = l.snapshot.Index, l.snapshot.Term
 	}
 	if r.Damage != "" {
-		r.Wrong = l.diverged != "" || k.stale != ""
+		r.Wrong = l.diverged != "" || k.stale != "" || len(l.lostValues) > 0
 		if k.stale == "" {
 			r.Reached = max(k.last, r.LastIndex, rec.applied)
 		}

@@ -18,7 +18,7 @@ import (
 // Three kinds of replicas may be no correct beginning: one whose state differs from the
 // group's, one from before a recovery of the group, and one on an old copy of a disk. The last
 // one may have led before anyone noticed, alone or with other old copies. The new replica
-// begins empty, and the old one is set aside.
+// begins empty, and the old one is set aside. That also happens if files of values are gone.
 
 // Create creates this node's replica of a group and returns its ID. If there is a replica
 // already, it returns the ID of that one. A new replica is empty and has no vote until it
@@ -81,7 +81,7 @@ func (h *Host) replace(g GroupID, lineage Lineage, reason string) (ServerID, err
 		return "", err
 	}
 	id := newServerID(h.cfg.Self, lineage)
-	if log.diverged == "" && k.stale == "" && log.server.Lineage() == lineage {
+	if log.diverged == "" && k.stale == "" && len(log.lostValues) == 0 && log.server.Lineage() == lineage {
 		err = log.changeID(rec, id)
 	} else {
 		err = h.replaceByEmpty(log, rec, id)

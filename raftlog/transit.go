@@ -65,12 +65,13 @@ func holdLarge(p *memory.Pool, bytes int) (release func()) {
 	return func() { p.Give(int64(bytes)) }
 }
 
-// stubOf returns an entry without its data. Its Extensions, which no real entry has, hold the size of the data.
-func stubOf(e *raft.Log) raft.Log { return stubOfSize(e, uint32(len(e.Data))) }
+// stubOf returns an entry without its data. Its Extensions, which no real entry has, hold the size of the data, and
+// that of its values.
+func stubOf(e *raft.Log) raft.Log { return stubOfSize(e, uint32(len(e.Data)), uint32(valueBytes(e))) }
 
-func stubOfSize(e *raft.Log, size uint32) raft.Log {
+func stubOfSize(e *raft.Log, size, values uint32) raft.Log {
 	stub := *e
-	stub.Data, stub.Extensions = nil, binary.BigEndian.AppendUint32(nil, size)
+	stub.Data, stub.Extensions = nil, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(make([]byte, 0, 8), size), values)
 	return stub
 }
 
@@ -83,6 +84,20 @@ func dataBytes(e *raft.Log) int {
 	}
 	return len(e.Data)
 }
+
+// valueBytes returns how much the values of an entry take in files. The entry may be a stub.
+func valueBytes(e *raft.Log) int {
+	switch {
+	case isStub(e):
+		return int(binary.BigEndian.Uint32(e.Extensions[4:]))
+	case e.Type == raft.LogCommand:
+		return valueBytesIn(e.Data)
+	}
+	return 0
+}
+
+// sentBytes returns how much a follower needs for an entry.
+func sentBytes(e *raft.Log) int { return dataBytes(e) + valueBytes(e) }
 
 func sumDataBytes(entries []*raft.Log) (sum int) {
 	for _, e := range entries {
@@ -184,13 +199,16 @@ func newBatchFor(db *pebble.DB, bytes int) *pebble.Batch {
 	return b
 }
 
-// encodeEntries returns the message for a request whose entries may be stubs. It waits until the node has answered
-// enough earlier messages. Call answered once, with the error of the network.
+// encodeEntries returns the message for a request whose entries may be stubs. It waits until the follower has
+// their values, and its node has answered enough earlier messages. Call answered once, with the error of the network.
 //
 // The buffer of the message is used again only after an answer, which shows that all of it was sent. After an error,
 // the network may still read it.
 func (t *transport) encodeEntries(ctx context.Context, to raft.ServerID, a *raft.AppendEntriesRequest) (body []byte, answered func(error), err error) {
 	g := t.run.group
+	if err := t.sendValuesOf(ctx, ServerID(to), a.Entries); err != nil {
+		return nil, nil, err
+	}
 	sends, bytes := g.log.store.transit.sendsTo(ServerID(to).Node()), int64(sumDataBytes(a.Entries))
 	if err := sends.Take(ctx, bytes); err != nil {
 		return nil, nil, err

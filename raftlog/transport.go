@@ -27,6 +27,8 @@ type transport struct {
 	responses chan raft.RPCResponse
 	waiting   chan func(raft.RPCResponse)
 
+	sentValues sentValues
+
 	mu     sync.Mutex // guards closed; nothing is added to waiting after it is set
 	closed bool
 }
@@ -204,7 +206,7 @@ func (t *transport) awaitReachable(id ServerID, term uint64) error {
 func (t *transport) limitEntries(args *raft.AppendEntriesRequest) (full bool) {
 	size, limit := 0, t.run.group.log.store.transit.ofMessage()
 	for i, e := range args.Entries {
-		size += dataBytes(e)
+		size += sentBytes(e)
 		if size > limit && i > 0 {
 			clear(args.Entries[i:])
 			args.Entries = args.Entries[:i]

@@ -25,6 +25,7 @@ const (
 	methodLost      peer.Method = "raft.lost"
 	methodHashes    peer.Method = "raft.hashes"
 	methodAges      peer.Method = "raft.ages"
+	methodValues    peer.Method = "raft.values"
 	wireVersion                 = 1
 	frameSumBytes               = 8
 	maxFrameEntries             = 1024

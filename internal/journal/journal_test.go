@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // replica applies one entry in each batch. The hash of an entry is its index. Package raftlog tests real ones.
@@ -61,7 +63,7 @@ func (r *replica) apply(writes ...string) []byte {
 func (r *replica) expect(since []byte, want string) {
 	r.t.Helper()
 	for _, memory := range []int{1, 200, 1 << 20} {
-		it, err := r.db.NewIter(nil)
+		it, err := (*valuefiles.Files)(nil).NewIter(r.db, nil)
 		r.must(err)
 		got, reader := "", Reader{State: it, Group: 7, Since: since, Now: Position(r.index, r.index), Memory: memory}
 		err = reader.Each(nil, func(key, end, value []byte) bool {
@@ -171,7 +173,7 @@ func TestTooManyChangesToSort(t *testing.T) {
 		r.apply(fmt.Sprint(i, strings.Repeat("k", 1<<16)))
 	}
 	for memory, want := range map[int]error{1 << 20: ErrGap, 2 << 20: nil} {
-		it, err := r.db.NewIter(nil)
+		it, err := (*valuefiles.Files)(nil).NewIter(r.db, nil)
 		r.must(err)
 		reader := Reader{State: it, Group: 7, Since: since, Now: Position(r.index, r.index), Memory: memory}
 		if err := reader.Each(nil, func(_, _, _ []byte) bool { return false }); !errors.Is(err, want) {

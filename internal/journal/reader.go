@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // ErrGap: the journal cannot prove that it has all changes between two positions, or they are too many to sort.
@@ -30,7 +32,7 @@ func Position(index, hash uint64) []byte {
 // Reader reads what has changed in a state since an earlier position. One goroutine uses it at a time.
 type Reader struct {
 	// State is an iterator of the state store. The reader moves it, and reads the journal of the same moment.
-	State *pebble.Iterator
+	State *valuefiles.Iterator
 	Group uint32
 	// Since is the earlier position, and Now that of State.
 	Since, Now []byte
@@ -76,7 +78,7 @@ func (r *Reader) valueAt(key []byte) ([]byte, error) {
 	if !r.State.Valid() || !bytes.Equal(r.State.Key(), key) {
 		return nil, r.State.Error()
 	}
-	value, err := r.State.ValueAndErr()
+	value, err := r.State.Value()
 	if value == nil {
 		value = []byte{}
 	}
@@ -89,17 +91,21 @@ func (r *Reader) scan(w *window) (err error) {
 		return ErrGap
 	}
 	from, reached := batchKey(r.Group, mark{index: binary.BigEndian.Uint64(r.Since)}), [hashBytes]byte(r.Since[8:])
-	it, err := r.State.Clone(pebble.CloneOptions{IterOptions: &pebble.IterOptions{LowerBound: from, UpperBound: batchesEnd(r.Group)}})
+	it, err := r.State.Clone(&pebble.IterOptions{LowerBound: from, UpperBound: batchesEnd(r.Group)})
 	if err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(it.Close(), err) }()
 	left := max(maxOversize*r.Memory, smallBytes)
 	for ok := it.First(); ok; ok = it.Next() {
-		if left -= len(it.Value()); left < 0 && w.to != "" {
+		row, err := it.Value()
+		if err != nil {
+			return err
+		}
+		if left -= len(row); left < 0 && w.to != "" {
 			return ErrGap
 		}
-		hashes, keys, ok := cutField(it.Value())
+		hashes, keys, ok := cutField(row)
 		if !ok || len(hashes)%hashBytes != 0 {
 			return errMalformed
 		}

@@ -88,7 +88,7 @@ func newBase(cfg Config) *base {
 			}
 		},
 	}
-	b.state.Applied.Failed = b.readFailed
+	b.state.Applied.Values, b.state.Applied.Failed = cfg.Values, b.readFailed
 	return b
 }
 

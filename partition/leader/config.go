@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/suspicion"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -122,6 +123,10 @@ type Config struct {
 	Memory memory.Budget
 	// Background paces the background work of the node. Nil: the leader has a share of its own.
 	Background *background.Share
+	// Values has the large values of the state of Log. It may be nil.
+	Values *valuefiles.Files
+	// Stage is [raftlog.Leadership.Stage]. It may be nil.
+	Stage func(ctx context.Context, head []byte, rests [][]byte) (drop func())
 	// MaxEntryBytes is the largest batch that Log accepts. 0: any size.
 	MaxEntryBytes int
 	// StreamBytes takes the place of [history.MaxStreamBytes] in tests, unless it is 0.

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // Log is the partition's replicated log during one leadership. The leadership begins when
@@ -34,7 +35,7 @@ type Log interface {
 	State() pebble.Reader
 	// Freeze returns an iterator over the state as it is right after the entry with this sequence
 	// number. It fails if this replica has applied a later one. It may block for a moment.
-	Freeze(sequence uint64) (*pebble.Iterator, error)
+	Freeze(sequence uint64) (*valuefiles.Iterator, error)
 	// Confirm is the read check. It returns nil only if this replica led the partition at
 	// some moment after the call began. Any goroutine may call it.
 	Confirm(ctx context.Context) error

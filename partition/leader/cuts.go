@@ -3,9 +3,8 @@ package leader
 import (
 	"context"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // A backup needs one consistent state of all partitions, although each has its own log. So the
@@ -30,7 +29,7 @@ type HeldState struct {
 	Partition uint32
 	Cut       uint64
 	Epoch     uint64 // of the leader
-	Rows      *pebble.Iterator
+	Rows      *valuefiles.Iterator
 }
 
 // TakeCut makes the partition take part in a cut, unless it has taken part in that one or a later

@@ -24,7 +24,7 @@
 //   - What a node sees: leader.go, config.go, contracts.go, errors.go
 //   - The loop: loop.go, chores.go, base.go, inputs.go, callbacks.go, misfit.go
 //   - Entries of the log: store.go, entry.go, gather.go, gatherworkers.go, propose.go, release.go, tempo.go,
-//     oversized.go
+//     oversized.go, staging.go
 //   - All requests: request.go, validate.go, answers.go, receipts.go, largerequests.go
 //   - Starts and messages: start.go, usedids.go, mismatch.go, send.go, nextrun.go, raise.go, eventbytes.go, looks.go, updates.go,
 //     refusals.go, replies.go, queries.go

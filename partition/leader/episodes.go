@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprise-run/reprise/api"
@@ -84,6 +85,11 @@ type job struct {
 	err        error
 	cutOff     bool     // by the end of the leadership, or the loss of its host
 	unanswered []*query // for lack of memory
+
+	// See staging.go.
+	bases   partition.PayloadBases
+	staging atomic.Bool
+	staged  []func()
 }
 
 // due: an episode starts as soon as there is room.
@@ -190,7 +196,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 	if in.record.RanksOvertaken && slices.ContainsFunc(in.messages[:n], (*message).isRewind) {
 		note.Overtaken = in.storedEvents()
 	}
-	j := &job{line: line, messages: slices.Clone(in.messages[:n]), overtaken: note.Overtaken}
+	j := &job{line: line, messages: slices.Clone(in.messages[:n]), overtaken: note.Overtaken, bases: in.record.PayloadBases()}
 	if admitted, err := ep.memoryLines.admit(in, j, 0); err != nil {
 		return err
 	} else if !admitted {
@@ -297,6 +303,14 @@ func (ep *episodes) execute(j *job) {
 }
 
 func (ep *episodes) giveBack(j *job) {
+	if !j.staging.Load() && ep.hasLongPayload(j) {
+		j.staging.Store(true)
+		go func() { // the caller may be one that must not wait
+			ep.stage(j)
+			ep.giveBack(j)
+		}()
+		return
+	}
 	j.cutOff = j.err != nil && (ep.ctx.Err() != nil || lostItsHost(j.err))
 	j.time.returned.Store(true)
 	if err := ep.inputs.push(j, internalInputs); err != nil { // the leadership has ended
@@ -307,6 +321,7 @@ func (ep *episodes) giveBack(j *job) {
 // handle takes the result of a job.
 func (j *job) handle(l *loop) error {
 	defer j.release()
+	defer l.episodes.dropStaged(j)
 	l.episodes.ended(j)
 	l.episodes.noteLost(j)
 	in := j.instance

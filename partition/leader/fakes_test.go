@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -81,11 +82,11 @@ func (l *fakeLog) Applied() uint64 {
 	return l.applied
 }
 
-func (l *fakeLog) Freeze(sequence uint64) (*pebble.Iterator, error) {
+func (l *fakeLog) Freeze(sequence uint64) (*valuefiles.Iterator, error) {
 	if l.Applied() != sequence {
 		return nil, errors.New("a later entry is applied")
 	}
-	return l.db.NewIter(nil)
+	return (*valuefiles.Files)(nil).NewIter(l.db, nil)
 }
 
 func (l *fakeLog) Propose(batch []byte) (uint64, error) {

@@ -107,7 +107,7 @@ func (is *instances) isUnstored(w waitingInstance) bool {
 // Messages wait for an episode that runs for a multiple of [Limits].StoreAfter.
 const (
 	workerStoreFactor = 3 // if a worker runs it
-	// A large payload makes its episode slower, and the inbox would take it through the log a second time. So
+	// A large payload makes its episode slower, and the inbox would write it a second time. So
 	// the factor rises by one for so many bytes.
 	bytesPerStoreFactor = 16 << 10
 	maxStoreFactor      = 16
@@ -118,6 +118,9 @@ func (is *instances) awaitsEpisode(in *loadedInstance) bool {
 	j := in.job
 	if in.entity != nil || j == nil {
 		return false
+	}
+	if j.staging.Load() {
+		return true
 	}
 	factor := in.unstoredBytes / bytesPerStoreFactor
 	if j.line != nil {

@@ -201,7 +201,11 @@ func (s *story) holdState(state HeldState) {
 	var has []string
 	for ok := state.Rows.First(); ok; ok = state.Rows.Next() {
 		if table := partition.Table(state.Rows.Key()[4]); table == partition.TableInstances || table == partition.TableOutbox || table == partition.TableInbox {
-			has = append(has, partition.Describe(state.Rows.Key(), state.Rows.Value()))
+			value, err := state.Rows.Value()
+			if err != nil {
+				s.t.Error(err)
+			}
+			has = append(has, partition.Describe(state.Rows.Key(), value))
 		}
 	}
 	if err := state.Rows.Close(); err != nil {

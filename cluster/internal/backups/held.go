@@ -157,7 +157,7 @@ func (s *State) rowsLocked(after []byte) (p Page, err error) {
 			p.More = true
 			break
 		}
-		value, err := s.Rows.ValueAndErr()
+		value, err := s.Rows.Value()
 		if err != nil {
 			return p, err
 		}

@@ -96,7 +96,7 @@ func (c *testCluster) startNode(name string, members cluster.Membership, registr
 		DataDir: c.t.TempDir(), FS: unsynced{thinfs.Disk}, // files in memory would count as allocations
 		Network: countedNetwork{network, &c.tally}, Members: members, Logger: quiet, Program: "costs",
 		OnFatal:    func(err error) { c.t.Errorf("%s has failed: %v", name, err) },
-		TuneLeader: func(l *leader.Config) { l.Log = countedLog{l.Log, &c.tally} },
+		TuneLeader: func(l *leader.Config) { l.Log = c.tally.count(l.Log) },
 	}, registry)
 	c.must(err)
 	network.Serve()

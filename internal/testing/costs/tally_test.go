@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/raftlog"
 )
 
 // tally counts what passes the logs and the connections. It is safe for concurrent use, and allocates next to nothing.
@@ -23,6 +24,8 @@ type tally struct {
 	sums
 	// leader is the API address of the node that leads the present run.
 	leader string
+	// logged has the replicas that have led, and how many bytes they had logged at the last take.
+	logged map[*raftlog.Group]uint64
 }
 
 type sums struct {
@@ -43,6 +46,10 @@ func (t *tally) take() sums {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.sums
+	for g, before := range t.logged {
+		t.logged[g] = g.Stats().Logged
+		s.logBytes += int(t.logged[g] - before)
+	}
 	t.sums = sums{methods: make(map[route]int)}
 	return s
 }
@@ -59,6 +66,17 @@ func (s *sums) note(way, method string) {
 	}
 }
 
+// count returns a log whose entries count.
+func (t *tally) count(log leader.Log) leader.Log {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.logged == nil {
+		t.logged = make(map[*raftlog.Group]uint64)
+	}
+	t.logged[log.(*raftlog.Leadership).Group()] += 0
+	return countedLog{log, t}
+}
+
 type countedLog struct {
 	leader.Log
 	tally *tally
@@ -68,7 +86,6 @@ func (l countedLog) Propose(batch []byte) (uint64, error) {
 	header, _ := batchrepr.ReadHeader(batch) // the log refuses a batch without one
 	l.tally.mu.Lock()
 	l.tally.entries++
-	l.tally.logBytes += len(batch)
 	l.tally.rows += int(header.Count)
 	l.tally.mu.Unlock()
 	return l.Log.Propose(batch)

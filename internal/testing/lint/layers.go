@@ -22,7 +22,7 @@ var layers = []layer{
 	{name: "engine", on: "data", packages: "engine/..."},
 	{name: "partition", on: "data", packages: "partition/..."},
 
-	{name: "transport", packages: "internal/background internal/batchbuf internal/chans internal/errno internal/idle internal/journal internal/memory internal/peer/..."},
+	{name: "transport", packages: "internal/background internal/batchbuf internal/chans internal/errno internal/idle internal/journal internal/memory internal/peer/... internal/valuefiles"},
 	{name: "log", on: "transport", packages: "raftlog/..."},
 	{name: "utilities", on: "data transport", packages: "internal/..."},
 	{name: "api", on: "utilities", packages: "api"},

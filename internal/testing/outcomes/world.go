@@ -203,6 +203,7 @@ func (w *world) launchNode(p *process) (err error) {
 		TuneRaft: func(c *raftlog.Config) {
 			c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = raftPace, raftPace, raftPace, raftPace
 			c.MemTableBytes, c.CacheBytes, c.CompactAtOnce = 256<<10, 8<<20, true
+			c.ValueFilesFrom, c.ValueFileBytes = 2<<10, 256<<10
 		},
 	}
 	if slices.Contains(w.with, Replays) {

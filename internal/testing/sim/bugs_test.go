@@ -259,7 +259,9 @@ func (t lossyTransport) Send(run leader.LaneRun, done func(leader.LaneAnswer, er
 
 // losing plants a lossyTransport.
 func losing(loses func(reader, uint32, *partition.OutboxMessage) bool) Bug {
-	return Bug{Leader: func(c *leader.Config) { c.Transport = lossyTransport{c.Transport, reader{c.Log.State()}, loses} }}
+	return Bug{Leader: func(c *leader.Config) {
+		c.Transport = lossyTransport{c.Transport, reader{c.Log.State(), c.Values}, loses}
+	}}
 }
 
 // unlockOfTerminated finds the messages that free the entities of a terminated orchestration.
@@ -316,7 +318,7 @@ func keepApplied(process *wholenode.Node, disk vfs.FS) error {
 	}
 	for p := uint32(1); p <= simPartitions; p++ {
 		key := append(binary.BigEndian.AppendUint32(nil, p), 0) // table 0 holds only this record
-		if value, err := (reader{process.State()}).Get(key); err == nil && value != nil {
+		if value, err := (reader{process.State(), process.Values()}).Get(key); err == nil && value != nil {
 			_ = db.Set(key, value, pebble.NoSync)
 		}
 	}

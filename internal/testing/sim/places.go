@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -75,6 +76,7 @@ func newPlaceWatch(partitions uint32) *placeWatch {
 // watchedLog makes a leader report. Only the leader's loop calls Propose and Applied.
 type watchedLog struct {
 	leader.Log
+	values    *valuefiles.Files
 	watch     *placeWatch
 	node      *node
 	partition uint32
@@ -83,7 +85,7 @@ type watchedLog struct {
 
 // plant makes a leader report, first of all what the leaders before it have left.
 func (w *placeWatch) plant(c *leader.Config, n *node) {
-	c.Log = &watchedLog{Log: c.Log, watch: w, node: n, partition: c.Partition, pending: []uint64{0}}
+	c.Log = &watchedLog{Log: c.Log, values: c.Values, watch: w, node: n, partition: c.Partition, pending: []uint64{0}}
 	c.Transport = watchedTransport{c.Transport, w}
 }
 
@@ -98,8 +100,9 @@ func (l *watchedLog) Propose(batch []byte) (uint64, error) {
 func (l *watchedLog) Applied() uint64 {
 	applied := l.Log.Applied()
 	if len(l.pending) > 0 && l.pending[0] <= applied {
+		defer l.values.Hold()()
 		state := l.State().(*pebble.DB).NewSnapshot()
-		r, err := readPlaces(reader{state}, l.partition, l.watch.partitions)
+		r, err := readPlaces(reader{state, l.values}, l.partition, l.watch.partitions)
 		r.epoch = l.Epoch()
 		if l.watch.take(l.node, l.partition, r, errors.Join(err, state.Close())) {
 			l.pending = slices.DeleteFunc(l.pending, func(sequence uint64) bool { return sequence <= applied })

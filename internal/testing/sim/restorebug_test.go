@@ -33,7 +33,7 @@ func keepRecordedMessages(to cluster.RestoreConfig, from *cluster.RestoreSource)
 	changed := mapStore{rows: map[string][]byte{}}
 	for _, sender := range from.Partitions {
 		for _, receiver := range from.Partitions {
-			err := partition.ReadOutbox(reader{state}, sender.ID, receiver.ID, 0, func(first uint64, _ []byte, _ int) bool {
+			err := partition.ReadOutbox(reader{store: state}, sender.ID, receiver.ID, 0, func(first uint64, _ []byte, _ int) bool {
 				partition.SetInLane(changed, receiver.ID, sender.ID, partition.InLane{Received: first - 1})
 				return false
 			})

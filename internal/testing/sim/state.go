@@ -13,33 +13,27 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/internal/testing/wholenode"
+	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // reader implements partition.Reader for a state store.
-type reader struct{ pebble.Reader }
+type reader struct {
+	store  pebble.Reader
+	values *valuefiles.Files
+}
 
 // Get implements partition.Reader.
-func (r reader) Get(key []byte) ([]byte, error) {
-	value, closer, err := r.Reader.Get(key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer closer.Close()
-	return bytes.Clone(value), nil
-}
+func (r reader) Get(key []byte) ([]byte, error) { return r.values.Get(r.store, key) }
 
 // Scan implements partition.Reader.
 func (r reader) Scan(from, to []byte, fn func(key, value []byte) bool) error {
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+	it, err := r.values.NewIter(r.store, &pebble.IterOptions{LowerBound: from, UpperBound: to, SkipPoint: valuefiles.IsOwnerKey})
 	if err != nil {
 		return err
 	}
 	for it.First(); it.Valid(); it.Next() {
-		if !fn(it.Key(), it.Value()) {
+		if value, err := it.Value(); err != nil || !fn(it.Key(), value) {
 			break
 		}
 	}
@@ -103,7 +97,7 @@ func (l *workload) state(p uint32) (reader, error) {
 	if err != nil {
 		return reader{}, err
 	}
-	return reader{all[0].State()}, nil
+	return reader{all[0].State(), all[0].Values()}, nil
 }
 
 func (l *workload) equalReplicas(p uint32) string {
@@ -187,7 +181,7 @@ func dump(n *wholenode.Node, p uint32) ([]byte, error) {
 	from := binary.BigEndian.AppendUint32(nil, p)
 	to := binary.BigEndian.AppendUint32(nil, p+1)
 	var all []byte
-	err := reader{n.State()}.Scan(from, to, func(key, value []byte) bool {
+	err := reader{n.State(), n.Values()}.Scan(from, to, func(key, value []byte) bool {
 		all = binary.AppendUvarint(all, uint64(len(key)))
 		all = append(all, key...)
 		all = binary.AppendUvarint(all, uint64(len(value)))

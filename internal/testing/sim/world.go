@@ -151,6 +151,7 @@ func (w *World) tuneRaft(pace float64) func(*raftlog.Config) {
 		c.SnapshotLogBytes = 128 << 10
 		c.TrailingLogBytes = 32 << 10
 		c.TruncateEntries = 20
+		c.ValueFilesFrom, c.ValueFileBytes = 512, 16<<10
 		c.HashInterval = 64
 		c.CompactAtOnce = true
 		timeout := time.Duration(pace * float64(500*time.Millisecond))

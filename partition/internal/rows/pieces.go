@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -85,6 +86,12 @@ func SetWithin(s Store, row, data []byte, inline int) int {
 	s.Set(PieceKey(row, 0), PieceValue(pieces, data[:first]))
 	s.Delete(marker)
 	return pieces
+}
+
+// Parts returns the values that [Set] writes for a row: each is head, followed by one of rests.
+func Parts(data []byte) (head []byte, rests [][]byte) {
+	first := decision.InlineBytes(len(data))
+	return PieceValue(PiecesOf(len(data)), nil), slices.AppendSeq([][]byte{data[:first]}, slices.Chunk(data[first:], PieceBytes))
 }
 
 // PiecesOf returns what [Set] returns for a row of this length.
