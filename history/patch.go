@@ -15,8 +15,5 @@ func (b *PatchApplied) fields(c *pack.Codec) {
 
 func (b *PatchApplied) describe(l *line) { l.quoted("", b.Patch) }
 
-// ValueFilesLevel is the format level from which large values are stored beside the log.
-const ValueFilesLevel = 8
-
 // NewestLevel is the format level of this release.
 const NewestLevel = 8

@@ -93,3 +93,6 @@ func payloadField(body Body) *Payload {
 	}
 	return nil
 }
+
+// ValueFilesLevel is the format level from which large values are stored beside the log.
+const ValueFilesLevel = 8

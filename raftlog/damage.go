@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 )
 
@@ -47,6 +46,11 @@ func (h *Host) checkReplica(g GroupID) error {
 		return err
 	}
 	reason := damage(log, rec, k)
+	if reason == "" {
+		if err := h.replaceMissingValues(log); err != nil {
+			return err
+		}
+	}
 	switch {
 	case log.unborn:
 		return h.marks.remove(g, k.server) // no other node knows the replica: it was about to be created
@@ -98,14 +102,8 @@ func (h *Host) readReplica(g GroupID) (*groupLog, record, mark, error) {
 		// A crash left the mark of a replica that was replaced.
 		k = mark{}
 	}
-	if log.lostValues, err = h.values.Missing(h.state, uint32(g)); err != nil {
-		return nil, record{}, mark{}, h.corrupt("state store", err)
-	}
-	if k.onlyVoter { // the rest of its data is all that there is, so it runs
-		for _, id := range log.lostValues {
-			h.values.NoteDamaged(id, os.ErrNotExist)
-		}
-		log.lostValues = nil
+	if log.lostValues, log.lostGarbage, err = h.missingValues(log, rec.applied); err != nil {
+		return nil, record{}, mark{}, h.corrupt("stores", err)
 	}
 	return log, rec, k, nil
 }
@@ -117,7 +115,7 @@ func damage(log *groupLog, rec record, k mark) string {
 		return "it was quarantined: " + log.diverged
 	case k.stale != "":
 		return k.stale
-	case len(log.lostValues) > 0:
+	case len(log.lostValues) > 0 && !k.onlyVoter: // the rest of its data is all that there is
 		return fmt.Sprintf("%d of its files in the folder %s are gone", len(log.lostValues), valuesDir)
 	case log.term == 0 && held == 0 && (k.term > 0 || k.last > 0):
 		return fmt.Sprintf("its log is gone, but reached %d before", k.last)
@@ -189,8 +187,8 @@ func (h *Host) dropForeignState() error {
 	return nil
 }
 
-// noteDamaged handles an entry that a follower needs, and whose data is damaged. If the state lacks it too, the node
-// ends, and its next start finds the replica damaged.
+// noteDamaged handles an entry that a follower needs, and whose data is damaged. If the state lacks it too, the
+// replicas of the node stop.
 func (g *Group) noteDamaged(index uint64, err error) {
 	if index > g.machine.record().applied {
 		g.host.fatal(err)

@@ -182,14 +182,9 @@ func (h *Host) usesTable(path string) bool {
 	})
 }
 
-// usesValues reports whether the state may still need a file for its values.
+// usesValues reports whether a file of values was not deleted on purpose.
 func (h *Host) usesValues(path string) bool {
-	id, ok := valuefiles.FileNamed(h.fs.PathBase(path))
-	if !ok {
-		return false
-	}
-	owners, err := valuefiles.Owners(h.state, id)
-	return err != nil || len(owners) > 0
+	return slices.ContainsFunc(h.values.All(), func(id valuefiles.File) bool { return h.values.Path(id) == path })
 }
 
 // preventStall gives up shortly before failing compactions make Pebble block all writes, for ever.

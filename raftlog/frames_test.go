@@ -17,7 +17,7 @@ func TestFailedMessageIsNotWrittenAgain(t *testing.T) {
 	sender := &transport{run: &raftRun{group: &Group{log: &groupLog{store: store}}}}
 	encode := func(fill byte) ([]byte, func(error)) {
 		request := &raft.AppendEntriesRequest{Entries: []*raft.Log{{Index: 1, Data: bytes.Repeat([]byte{fill}, 4*memory.MinBufferBytes)}}}
-		body, answered, err := sender.encodeEntries(t.Context(), "01@b", request)
+		body, answered, err := sender.encodeEntries(t.Context(), "01@b", request, peer.Normal)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -90,8 +90,13 @@ func (h *Host) handleAppend(from peer.NodeID, body []byte, answer reply) {
 	var (
 		group     *Group
 		committed uint64 // by the leader
+		held      pins
 	)
-	h.toRaft(from, body, answer,
+	h.toRaft(from, body,
+		func(body []byte, err error) {
+			held.release()
+			answer(body, err)
+		},
 		func(run *raftRun, f frame, d decoder) (any, error) {
 			request, index, err := decodeAppend(f, d)
 			group, committed = run.group, index
@@ -99,7 +104,7 @@ func (h *Host) handleAppend(from peer.NodeID, body []byte, answer reply) {
 				return nil, err
 			}
 			group.log.skipSnapshot(request)
-			if err := group.log.claimValues(request.Entries); err != nil { // before Raft deletes a conflicting end for them
+			if held, err = group.pinValues(request.Entries); err != nil {
 				return nil, err
 			}
 			if run.applyPause.holds(request.Entries) {

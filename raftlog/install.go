@@ -250,6 +250,7 @@ func (l *groupLog) reset(m *raft.SnapshotMeta) error {
 	if err := l.store.commit(b); err != nil {
 		return err
 	}
+	l.store.values.EndClaims(uint32(l.group), 0)
 	l.mu.Lock()
 	l.first, l.last, l.snapshot = 0, 0, m
 	l.cache, l.sizes = logCache{}, logSizes{}

@@ -129,6 +129,9 @@ func (l *Leadership) RoundTrip() time.Duration { return l.group.roundTrip.Quicke
 // State returns a reader of what this replica has applied. Large values need [Host.Values].
 func (l *Leadership) State() pebble.Reader { return l.group.host.state }
 
+// Get returns the applied value of a key, or nil.
+func (l *Leadership) Get(key []byte) ([]byte, error) { return l.group.host.values.Get(l.State(), key) }
+
 // Confirm is the read check. It returns nil only if this replica led the group under this
 // epoch at some moment after the call began. Any goroutine may call it.
 func (l *Leadership) Confirm(ctx context.Context) error {

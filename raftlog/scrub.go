@@ -173,20 +173,11 @@ func (s *scrubber) checkValues(ctx context.Context) error {
 	below := h.files.notes.Read().Below[valuesDir]
 	save := func(n *scrub.Notes) { n.Below[valuesDir], saved = below, time.Now() }
 	defer h.files.update(save)
-	for _, g := range h.Groups() { // a damaged table was noted above
-		missing, err := h.values.Missing(h.state, uint32(g))
-		if err != nil && !pebble.IsCorruptionError(err) {
-			return err
-		}
-		for _, id := range missing {
-			h.files.keep(h.fs.PathBase(h.values.Path(id)))
-		}
-	}
 	for _, id := range slices.Backward(h.values.All()) {
 		if id.Number >= below {
 			continue
 		}
-		if err := h.checkValues(id, func(bytes int) error { return s.pace(ctx, bytes) }); err != nil {
+		if err := h.checkValueFile(id, func(bytes int) error { return s.pace(ctx, bytes) }); err != nil {
 			return err
 		}
 		if below = id.Number; time.Since(saved) >= scrubSavePause {
@@ -196,8 +187,8 @@ func (s *scrubber) checkValues(ctx context.Context) error {
 	return nil
 }
 
-// checkValues reads the values of a file to which rows refer. Damage is no error: each read notes it.
-func (h *Host) checkValues(id valuefiles.File, pace func(bytes int) error) error {
+// checkValueFile reads the values of a file to which rows refer. Damage is no error: each read notes it.
+func (h *Host) checkValueFile(id valuefiles.File, pace func(bytes int) error) error {
 	uncache(h.fs, h.values.Path(id))
 	owners, err := valuefiles.Owners(h.state, id)
 	for i := 0; i < len(owners) && err == nil; i++ {

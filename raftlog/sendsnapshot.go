@@ -233,6 +233,10 @@ func (s *snapshotSender) measure(key []byte) {
 	s.measured = time.Now()
 	g := s.run.group
 	done, left := g.host.stateBytes(groupStart(g.id), key), g.host.stateBytes(key, groupEnd(g.id))
+	if rows := done + left; rows > 0 { // as if the values were spread like the rows
+		scale := float64(g.wholeStateBytes()) / float64(rows)
+		done, left = int64(float64(done)*scale), int64(float64(left)*scale)
+	}
 	s.update(func(m *match) {
 		m.doneBytes = done
 		m.forecast.Note(left)

@@ -14,9 +14,10 @@ import (
 	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
-// A leader sends each value to its followers when it writes it, if it can. Before it sends an entry to a follower, it waits
-// until that one has the entry's values, and sends the missing ones from its disk. The follower does not rely on this: it
-// refuses an entry whose values it lacks, for example after a restart. The leader's next try then sends them again.
+// A leader sends each value to its followers when it writes it, if it can. Before it sends an entry to a follower, it sends the
+// missing values from its disk. Messages of one class keep their order, so the entry can follow at once, and the follower
+// waits for its own write. It refuses an entry whose values it lacks, for example after a restart. The leader's next try
+// then sends them again.
 
 // maxSentValues bounds the values whose delivery a leader remembers. It sends a forgotten one again.
 const maxSentValues = 8192
@@ -36,8 +37,27 @@ type sentValue struct {
 
 // delivery is a message with values.
 type delivery struct {
-	done chan struct{}
-	err  error
+	class peer.Class
+	done  chan struct{}
+	err   error
+}
+
+// precede returns when a message of a class cannot overtake the delivery, with the error of that if it has ended.
+func (d *delivery) precede(ctx context.Context, class peer.Class) error {
+	select {
+	case <-d.done:
+		return d.err
+	default:
+	}
+	if class == d.class {
+		return nil
+	}
+	select {
+	case <-d.done:
+		return d.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func (s *sentValues) add(to ServerID, blocks []valuefiles.Block, d *delivery) {
@@ -51,21 +71,13 @@ func (s *sentValues) add(to ServerID, blocks []valuefiles.Block, d *delivery) {
 	}
 }
 
-// arrived waits for the delivery of a value, if there is one, and forgets it.
-func (s *sentValues) arrived(ctx context.Context, to ServerID, ref valuefiles.Ref) bool {
+// take returns the delivery of a value, or nil, and forgets it.
+func (s *sentValues) take(to ServerID, ref valuefiles.Ref) *delivery {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	d := s.all[sentValue{to, ref}]
 	delete(s.all, sentValue{to, ref})
-	s.mu.Unlock()
-	if d == nil {
-		return false
-	}
-	select {
-	case <-d.done:
-		return d.err == nil
-	case <-ctx.Done():
-		return false
-	}
+	return d
 }
 
 // sentAhead are the deliveries of some values to the other voters.
@@ -74,8 +86,8 @@ type sentAhead struct {
 	sent, needed int
 }
 
-// awaitMajority returns when a majority has the values, or no longer can.
-func (s sentAhead) awaitMajority(ctx context.Context) {
+// awaitMajority returns when a majority has the values, or no longer can. It returns false if ctx ends first.
+func (s sentAhead) awaitMajority(ctx context.Context) bool {
 	for ; s.needed > 0 && s.sent >= s.needed; s.sent-- {
 		select {
 		case err := <-s.answers:
@@ -83,9 +95,10 @@ func (s sentAhead) awaitMajority(ctx context.Context) {
 				s.needed--
 			}
 		case <-ctx.Done():
-			return
+			return false
 		}
 	}
+	return true
 }
 
 // sendAhead sends new values to the followers that will soon get their entry. It does not wait, and copies the blocks.
@@ -103,14 +116,11 @@ func (t *transport) sendAhead(term uint64, blocks []valuefiles.Block, class peer
 		if member.Voter {
 			s.sent++
 		}
-		d := &delivery{done: make(chan struct{})}
-		t.sentValues.add(to, blocks, d)
-		t.sendBlocks(t.run.ctx, to, blocks, class, func(err error) {
-			d.err = err
-			if close(d.done); member.Voter {
+		t.sentValues.add(to, blocks, t.sendBlocks(t.run.ctx, to, blocks, class, func(err error) {
+			if member.Voter {
 				s.answers <- err
 			}
-		})
+		}))
 	}
 	return s
 }
@@ -123,16 +133,19 @@ func blockBytes(blocks []valuefiles.Block) (sum int64) {
 }
 
 // sendBlocks sends a copy of blocks. The caller has taken their bytes from [transit.sendsTo].
-func (t *transport) sendBlocks(ctx context.Context, to ServerID, blocks []valuefiles.Block, class peer.Class, done func(error)) {
-	f, bytes := t.frame(raft.ServerID(to)), blockBytes(blocks)
+func (t *transport) sendBlocks(ctx context.Context, to ServerID, blocks []valuefiles.Block, class peer.Class, done func(error)) *delivery {
+	d, f, bytes := &delivery{class: class, done: make(chan struct{})}, t.frame(raft.ServerID(to)), blockBytes(blocks)
 	lent := memory.Buffers{}.Get(f.room(int(bytes) + len(blocks)*valuefiles.RefBytes))
 	t.network.Request(ctx, to.Node(), methodValues, class, encodeValues((*lent)[:0], f, blocks), func(_ []byte, err error) {
 		if err == nil { // otherwise the network may still read it
 			memory.Buffers{}.Put(lent)
 		}
 		t.run.group.log.store.transit.sendsTo(to.Node()).Give(bytes)
+		d.err = err
+		close(d.done)
 		done(err)
 	})
+	return d
 }
 
 // encodeValues appends a message to an empty buffer. For each block, it has the reference and the data.
@@ -156,27 +169,31 @@ func decodeValues(d decoder) (blocks []valuefiles.Block, _ error) {
 	return blocks, d.end()
 }
 
-// sendValuesOf returns when a follower has the values of entries. It returns raft.ErrLogNotFound if one of them was deleted.
-func (t *transport) sendValuesOf(ctx context.Context, to ServerID, entries []*raft.Log) error {
-	g := t.run.group
+// sendValuesOf makes sure that the values of entries reach a follower before a message of a class does. It returns
+// raft.ErrLogNotFound if one of the entries was deleted.
+func (t *transport) sendValuesOf(ctx context.Context, to ServerID, entries []*raft.Log, class peer.Class) error {
 	var missing []entryValue
 	for _, e := range entries {
-		refs, err := g.log.refsOf(e)
+		refs, err := t.run.group.log.refsOf(e)
 		if err != nil {
 			return err
 		}
 		for _, ref := range refs {
-			if !t.sentValues.arrived(ctx, to, ref) {
+			if d := t.sentValues.take(to, ref); d == nil || d.precede(ctx, class) != nil {
 				missing = append(missing, entryValue{ref, e.Index})
 			}
 		}
 	}
+	var sent []*delivery
 	for run := range runsOf(missing, func(v entryValue) int { return int(v.Size) }) {
-		err := t.sendFromDisk(ctx, to, run)
-		for errors.Is(err, peer.ErrBusy) && t.run.sleep(unreachablePoll) {
-			err = t.sendFromDisk(ctx, to, run)
-		}
+		d, err := t.sendFromDisk(ctx, to, run)
 		if err != nil {
+			return err
+		}
+		sent = append(sent, d)
+	}
+	for _, d := range sent {
+		if err := d.precede(ctx, class); err != nil {
 			return err
 		}
 	}
@@ -189,25 +206,23 @@ type entryValue struct {
 	index uint64
 }
 
-func (t *transport) sendFromDisk(ctx context.Context, to ServerID, values []entryValue) error {
+func (t *transport) sendFromDisk(ctx context.Context, to ServerID, values []entryValue) (*delivery, error) {
 	g, blocks := t.run.group, make([]valuefiles.Block, len(values))
 	for i, v := range values {
 		blocks[i].Ref = v.Ref
 	}
 	sends, bytes := g.log.store.transit.sendsTo(to.Node()), blockBytes(blocks)
 	if err := sends.Take(ctx, bytes); err != nil {
-		return err
+		return nil, err
 	}
 	for i, v := range values {
 		blocks[i].Data = make([]byte, v.Size)
 		if err := g.readValue(v, blocks[i].Data); err != nil {
 			sends.Give(bytes)
-			return err
+			return nil, err
 		}
 	}
-	answer := make(chan error, 1)
-	t.sendBlocks(ctx, to, blocks, peer.Bulk, func(err error) { answer <- err })
-	return <-answer
+	return t.sendBlocks(ctx, to, blocks, peer.Bulk, func(error) {}), nil
 }
 
 // readValue reads the block of an entry's value. Damage to it counts as damage to the entry.
@@ -222,7 +237,7 @@ func (g *Group) readValue(v entryValue, block []byte) error {
 	case !g.log.continues(v.index - 1):
 		return raft.ErrLogNotFound // deleted meanwhile, with its file
 	case pebble.IsCorruptionError(err):
-		h.values.NoteDamaged(valuefiles.File{Group: uint32(g.id), Number: v.Number}, err)
+		h.values.NoteDamaged(g.valueFile(v.Number), err)
 		g.noteDamaged(v.index, err)
 	default:
 		h.fatal(err)
@@ -242,14 +257,16 @@ func (h *Host) handleValues(from peer.NodeID, body []byte, answer reply) {
 		answer(nil, err)
 		return
 	}
+	w := h.values.Begin(uint32(g.id), blocks) // before the next message, which may be their entry
 	write := func() {
-		err := h.values.Write(uint32(g.id), blocks)
+		err := w.Finish()
 		if err != nil {
 			h.fatal(err)
 		}
 		answer(nil, err)
 	}
 	if run := g.running(); run == nil || !run.spawn(write) {
+		w.Abort()
 		answer(nil, fmt.Errorf("group %d: %w", g.id, errFrameRefused))
 	}
 }
@@ -268,7 +285,24 @@ func (l *groupLog) refsOf(e *raft.Log) (refs []valuefiles.Ref, err error) {
 	return refs, err
 }
 
-// claimValues keeps the values of entries for as long as the log has these. Error: errLacksValue.
+// pinValues makes sure that [groupLog.claimValues] will succeed for the entries of a request. After a failure there, Raft
+// would not know that it has deleted a conflicting end. The caller must release the pins, also after errLacksValue.
+func (g *Group) pinValues(entries []*raft.Log) (held pins, _ error) {
+	for _, e := range entries {
+		if valueBytes(e) == 0 {
+			continue
+		}
+		for _, ref := range refsIn(e.Data) {
+			held = append(held, g.host.values.Pin(g.valueFile(ref.Number)))
+			if !g.host.values.CanClaim(uint32(g.id), ref) {
+				return held, fmt.Errorf("entry %d of group %d: %w", e.Index, g.id, errLacksValue)
+			}
+		}
+	}
+	return held, nil
+}
+
+// claimValues waits until the values of entries are durable, and keeps them for as long as the log has these.
 func (l *groupLog) claimValues(entries []*raft.Log) error {
 	for _, e := range entries {
 		refs, err := l.refsOf(e)

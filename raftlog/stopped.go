@@ -178,7 +178,10 @@ func (s *Stopped) read() error {
 		if err != nil {
 			return s.host.corrupt("log store", fmt.Errorf("group %d: %w", g, err))
 		}
-		r.DamagedFiles = s.damagedFiles
+		r.DamagedFiles = slices.Clone(s.damagedFiles)
+		for _, id := range log.lostValues {
+			r.DamagedFiles = append(r.DamagedFiles, s.host.values.Path(id))
+		}
 		s.replicas = append(s.replicas, r)
 	}
 	return nil
@@ -191,7 +194,7 @@ func (l *groupLog) describe(rec record, k mark) (Replica, error) {
 		r.Snapshot, r.LastTerm = l.snapshot.Index, l.snapshot.Term
 	}
 	if r.Damage != "" {
-		r.Wrong = l.diverged != "" || k.stale != "" || len(l.lostValues) > 0
+		r.Wrong = l.diverged != "" || k.stale != ""
 		if k.stale == "" {
 			r.Reached = max(k.last, r.LastIndex, rec.applied)
 		}

@@ -26,7 +26,7 @@ func (s *Stopped) findDamagedFiles() error {
 		}
 	}
 	for _, id := range h.values.All() {
-		if err := h.checkValues(id, func(int) error { return nil }); err != nil {
+		if err := h.checkValueFile(id, func(int) error { return nil }); err != nil {
 			return err
 		}
 	}

@@ -99,6 +99,13 @@ func valueBytes(e *raft.Log) int {
 // sentBytes returns how much a follower needs for an entry.
 func sentBytes(e *raft.Log) int { return dataBytes(e) + valueBytes(e) }
 
+func sumSentBytes(entries []*raft.Log) (sum int) {
+	for _, e := range entries {
+		sum += sentBytes(e)
+	}
+	return sum
+}
+
 func sumDataBytes(entries []*raft.Log) (sum int) {
 	for _, e := range entries {
 		sum += dataBytes(e)
@@ -199,14 +206,14 @@ func newBatchFor(db *pebble.DB, bytes int) *pebble.Batch {
 	return b
 }
 
-// encodeEntries returns the message for a request whose entries may be stubs. It waits until the follower has
-// their values, and its node has answered enough earlier messages. Call answered once, with the error of the network.
+// encodeEntries returns the message for a request whose entries may be stubs. It sends their values ahead, and waits
+// until the node has answered enough earlier messages. Call answered once, with the error of the network.
 //
 // The buffer of the message is used again only after an answer, which shows that all of it was sent. After an error,
 // the network may still read it.
-func (t *transport) encodeEntries(ctx context.Context, to raft.ServerID, a *raft.AppendEntriesRequest) (body []byte, answered func(error), err error) {
+func (t *transport) encodeEntries(ctx context.Context, to raft.ServerID, a *raft.AppendEntriesRequest, class peer.Class) (body []byte, answered func(error), err error) {
 	g := t.run.group
-	if err := t.sendValuesOf(ctx, ServerID(to), a.Entries); err != nil {
+	if err := t.sendValuesOf(ctx, ServerID(to), a.Entries, class); err != nil {
 		return nil, nil, err
 	}
 	sends, bytes := g.log.store.transit.sendsTo(ServerID(to).Node()), int64(sumDataBytes(a.Entries))

@@ -46,8 +46,10 @@ const (
 )
 
 // classOf returns the class for log entries.
-func classOf(entries []*raft.Log) peer.Class {
-	if sumDataBytes(entries) >= largeBytes {
+func classOf(entries []*raft.Log) peer.Class { return classOfBytes(sumDataBytes(entries)) }
+
+func classOfBytes(bytes int) peer.Class {
+	if bytes >= largeBytes {
 		return peer.Bulk
 	}
 	return peer.Normal
@@ -169,12 +171,12 @@ func (t *transport) sendEntries(id raft.ServerID, args *raft.AppendEntriesReques
 		if err := t.awaitReachable(ServerID(id), args.Term); err != nil {
 			return nil, err
 		}
-		body, answered, err := t.encodeEntries(t.run.ctx, id, args)
-		if err != nil {
-			return nil, err
+		body, answered, err := t.encodeEntries(t.run.ctx, id, args, classOf(args.Entries))
+		var answer []byte
+		if err == nil {
+			answer, err = t.callUntil(t.run.ctx, id, methodAppend, classOf(args.Entries), body)
+			answered(err)
 		}
-		answer, err := t.callUntil(t.run.ctx, id, methodAppend, classOf(args.Entries), body)
-		answered(err)
 		if !errors.Is(err, peer.ErrBusy) {
 			return answer, err
 		}

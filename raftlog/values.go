@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
@@ -29,6 +30,8 @@ const (
 	valuesDir = "values"
 	// valueRunBytes is about how many bytes of values share a message and an fsync.
 	valueRunBytes = 1 << 20
+	// stagePatience is how long [Leadership.Stage] waits for a majority to get one such run.
+	stagePatience = 2 * time.Second
 )
 
 // valueWriter writes the values of a leadership. It is safe for concurrent use.
@@ -74,8 +77,9 @@ func (w *valueWriter) extract(command []byte) (_ []byte, held pins, err error) {
 		return command, nil, nil
 	}
 	var (
-		refs  []valuefiles.Ref
-		fresh [][]byte
+		refs       []valuefiles.Ref
+		fresh      [][]byte
+		freshBytes int
 	)
 	for op := range operationsOf(batch) {
 		if op.kind != pebble.InternalKeyKindSet || len(op.value) < least {
@@ -83,7 +87,7 @@ func (w *valueWriter) extract(command []byte) (_ []byte, held pins, err error) {
 		}
 		ref, staged := w.findStaged(op.value, &held)
 		if refs = append(refs, ref); !staged {
-			fresh = append(fresh, op.value)
+			fresh, freshBytes = append(fresh, op.value), freshBytes+len(op.value)
 		}
 	}
 	if len(refs) == 0 {
@@ -91,7 +95,7 @@ func (w *valueWriter) extract(command []byte) (_ []byte, held pins, err error) {
 	}
 	var written []valuefiles.Ref
 	for run := range runsOf(fresh, func(value []byte) int { return len(value) }) {
-		more, _, err := w.write(run, peer.Normal, &held)
+		more, _, err := w.write(run, classOfBytes(freshBytes), &held)
 		if err != nil {
 			return nil, held, err
 		}
@@ -172,17 +176,17 @@ func (w *valueWriter) write(values [][]byte, class peer.Class, held *pins) (refs
 		blocks[i].Number, blocks[i].Offset = number, offset
 		refs, offset = append(refs, blocks[i].Ref), offset+blocks[i].Size
 	}
+	*held = append(*held, g.host.values.Pin(g.valueFile(number)))
 	sent := w.run.transport.sendAhead(w.term, blocks, class)
-	unpin, err := g.host.values.Pin(valuefiles.File{Group: uint32(g.id), Number: number})
-	if err == nil {
-		*held = append(*held, unpin)
-		err = g.host.values.Write(uint32(g.id), blocks)
-	}
-	if err != nil {
+	if err = g.host.values.Begin(uint32(g.id), blocks).Finish(); err != nil {
 		err = fmt.Errorf("write values of group %d: %w", g.id, err)
 		g.host.fatal(err)
 	}
 	return refs, sent, err
+}
+
+func (g *Group) valueFile(number uint64) valuefiles.File {
+	return valuefiles.File{Group: uint32(g.id), Number: number}
 }
 
 // place chooses where the next bytes go.
@@ -215,7 +219,7 @@ func (w *valueWriter) findStaged(value []byte, held *pins) (valuefiles.Ref, bool
 	w.mu.Lock()
 	s, unpin := w.staged[hash], func() {}
 	if s != nil { // its stage has a pin until it is dropped
-		unpin = g.host.values.PinExisting(valuefiles.File{Group: uint32(g.id), Number: s.ref.Number})
+		unpin = g.host.values.Pin(g.valueFile(s.ref.Number))
 	}
 	w.mu.Unlock()
 	if s == nil || !bytes.HasPrefix(value, s.head) || !bytes.Equal(value[len(s.head):], s.rest) {
@@ -284,7 +288,9 @@ func (w *valueWriter) stage(ctx context.Context, head []byte, rests [][]byte, mi
 	for i, value := range values {
 		staged[xxhash.Sum64(value)] = &stagedValue{head, rests[i], refs[i]}
 	}
-	sent.awaitMajority(ctx)
+	waiting, cancel := context.WithTimeout(ctx, stagePatience)
+	defer cancel()
+	inTime := sent.awaitMajority(waiting)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.era != era {
@@ -296,5 +302,5 @@ func (w *valueWriter) stage(ctx context.Context, head []byte, rests [][]byte, mi
 	for hash, s := range staged {
 		w.staged[hash], mine[hash] = s, s
 	}
-	return true
+	return inTime
 }

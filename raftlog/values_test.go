@@ -27,12 +27,8 @@ func withValueFiles(cfg *Config) {
 	cfg.SnapshotLogBytes, cfg.TrailingLogBytes, cfg.TruncateEntries = 20*testValueBytes, testValueBytes, 1
 }
 
-// large returns a value that goes to a file, and that no compression changes.
-func large(n int) string {
-	b := make([]byte, testValueBytes)
-	_, _ = rand.NewChaCha8([32]byte{byte(n), byte(n >> 8)}).Read(b)
-	return "\x01" + string(b[1:])
-}
+// large returns a value that goes to a file.
+func large(n int) string { return randomValue(n, testValueBytes) }
 
 // putLarge writes the values from ≤ n < to, each in an entry of its own.
 func (c *testCluster) putLarge(from, to int) {
@@ -154,7 +150,7 @@ func TestValueNeedsAMajority(t *testing.T) {
 			c.disks[n.id].hold()
 		}
 		sequence, err := l.Propose(testBatch(1, "1", large(1)))
-		if time.Sleep(time.Second); err != nil || l.Applied() >= sequence {
+		if time.Sleep(200 * time.Millisecond); err != nil || l.Applied() >= sequence {
 			t.Fatalf("the write is applied although no follower has its value: %v", err)
 		}
 		c.disks[others[0].id].release()
@@ -423,5 +419,82 @@ func TestValuesOfTheOnlyVoter(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		n.wantDamaged(false, path)
+	})
+}
+
+// A deposed leader loses entries whose indexes are behind the barrier. They must not keep a file.
+func TestCompactOnDeposedLeader(t *testing.T) {
+	tune := func(cfg *Config) { withValueFiles(cfg); cfg.ValueFileBytes = 16 << 20 }
+	withLeaderOfThree(t, tune, func(t *testing.T, old, _ *testNode) {
+		c := old.c
+		c.putLarge(0, 1)
+		_, l := c.leader(1)
+		o := old.others()
+		c.net.Isolate([]nodeID{old.id}, []nodeID{o[0].id, o[1].id})
+		for i := range 20 {
+			_, _ = l.Propose(testBatch(1, "small", fmt.Sprint(i)))
+		}
+		time.Sleep(10 * time.Millisecond)
+		_, _ = l.Propose(testBatch(1, "lost", large(99)))
+		time.Sleep(10 * time.Second)
+		c.deleteKeys(0)
+		c.net.Heal()
+		time.Sleep(30 * time.Second)
+		leads, _ := c.leader(1)
+		index, err := leads.group[1].Barrier()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range c.nodes {
+			if err := n.host.Compact(t.Context(), map[GroupID]uint64{1: index}); err != nil {
+				t.Fatal(err)
+			}
+			if paths := n.filesWith(large(0)); len(paths) > 0 {
+				t.Errorf("Compact has succeeded, but %s (deposed: %t) has the deleted value in %v", n.id, n == old, paths)
+			}
+		}
+	})
+}
+
+// After a crash, only the log refers to the newest files.
+func TestFileOfTheLogIsGone(t *testing.T) {
+	withLeaderOfThree(t, withValueFiles, func(t *testing.T, leads, follows *testNode) {
+		leads.c.putLarge(0, 1)
+		follows.awaitLarge(0, 1)
+		follows.crash(0)
+		if err := follows.disk.Remove(follows.filesWith(large(0))[0]); err != nil {
+			t.Fatal(err)
+		}
+		follows.open()
+		if err := follows.tryStart(1); !errors.Is(err, ErrDamaged) {
+			t.Errorf("start: %v", err)
+		}
+	})
+}
+
+func TestLostFileOfDeletedRows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, withValueFiles, "a")
+		c.bootstrap(1)
+		c.putLarge(0, 1)
+		n := c.nodes["a"]
+		n.stop()
+		if err := n.disk.Remove(n.filesWith(large(0))[0]); err != nil {
+			t.Fatal(err)
+		}
+		n.open()
+		n.start(1)
+		c.deleteKeys(0)
+		index, _ := n.group[1].Barrier()
+		if err := n.host.Compact(t.Context(), map[GroupID]uint64{1: index}); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			time.Sleep(time.Minute)
+			_ = n.host.Scrub(t.Context())
+		}
+		if p := n.host.FileProblem(); p != "" {
+			t.Errorf("no row needs the file, but: %s", p)
+		}
 	})
 }

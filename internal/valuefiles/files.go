@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -35,6 +34,9 @@ type Files struct {
 
 	mu      sync.Mutex // guards the fields below, and each [uses]; never held while the disk works
 	files   map[File]*uses
+	pins    map[File]int // a file need not exist yet
+	writes  map[place]*Write
+	groups  map[uint32]traffic
 	readers map[*reader]struct{}
 }
 
@@ -45,9 +47,12 @@ func Open(fs vfs.FS, dir string, damaged func(path string, cause error)) (*Files
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("list the files of values: %w", err)
 	}
-	f := &Files{fs: fs, dir: dir, damaged: damaged, naming: make(chan struct{}, 1), files: make(map[File]*uses), readers: make(map[*reader]struct{})}
+	f := &Files{
+		fs: fs, dir: dir, damaged: damaged, naming: make(chan struct{}, 1), files: make(map[File]*uses),
+		pins: make(map[File]int), writes: make(map[place]*Write), groups: make(map[uint32]traffic), readers: make(map[*reader]struct{}),
+	}
 	for _, name := range names {
-		id, ok := FileNamed(name)
+		id, ok := fileNamed(name)
 		if !ok {
 			continue
 		}
@@ -60,8 +65,7 @@ func Open(fs vfs.FS, dir string, damaged func(path string, cause error)) (*Files
 	return f, nil
 }
 
-// FileNamed returns the file that has a name in its directory, if that is a file of values.
-func FileNamed(name string) (id File, ok bool) {
+func fileNamed(name string) (id File, ok bool) {
 	n, _ := fmt.Sscanf(name, nameFormat, &id.Group, &id.Number)
 	return id, n == 2 && name == fmt.Sprintf(nameFormat, id.Group, id.Number)
 }
@@ -69,63 +73,6 @@ func FileNamed(name string) (id File, ok bool) {
 // Path returns where a file is.
 func (f *Files) Path(id File) string {
 	return f.fs.PathJoin(f.dir, fmt.Sprintf(nameFormat, id.Group, id.Number))
-}
-
-// Write writes blocks to their places, and returns when they are durable. A block may be there already.
-func (f *Files) Write(group uint32, blocks []Block) error {
-	for len(blocks) > 0 {
-		n := 1
-		for n < len(blocks) && blocks[n].Number == blocks[0].Number {
-			n++
-		}
-		id := File{group, blocks[0].Number}
-		if err := f.write(id, blocks[:n]); err != nil {
-			return fmt.Errorf("write values to %s: %w", f.Path(id), err)
-		}
-		blocks = blocks[n:]
-	}
-	return nil
-}
-
-func (f *Files) write(id File, blocks []Block) error {
-	unpin, err := f.Pin(id)
-	if err != nil {
-		return err
-	}
-	defer unpin()
-	file, err := f.fs.OpenReadWrite(f.Path(id), category)
-	if err != nil {
-		return err
-	}
-	for _, b := range blocks {
-		if _, err := file.WriteAt(b.Data, int64(b.Offset)); err != nil {
-			return errors.Join(err, file.Close())
-		}
-	}
-	if err := errors.Join(file.SyncData(), file.Close()); err != nil {
-		return err
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if u := f.files[id]; u != nil {
-		u.wrote(blocks)
-	}
-	return nil
-}
-
-// create makes an empty file, durably. Call it with naming held.
-func (f *Files) create(id File) error {
-	file, err := f.fs.OpenReadWrite(f.Path(id), category)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(file.Close(), f.syncDir(f.dir)); err != nil {
-		return err
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.files[id] = &uses{created: time.Now(), begin: f.clock.Add(1)}
-	return nil
 }
 
 // Read fills data, which has the size of a block. If the file lacks the block, the error is [pebble.ErrCorruption].
@@ -187,6 +134,7 @@ func (f *Files) Bytes() map[uint32]int64 {
 // Drop deletes the files of a group that does not run, and has no state any more. Readers keep theirs for now.
 func (f *Files) Drop(group uint32) error {
 	f.mu.Lock()
+	delete(f.groups, group)
 	for id, u := range f.files {
 		if id.Group == group {
 			u.forgetLog()

@@ -80,16 +80,10 @@ func (f *Files) Missing(store pebble.Reader, group uint32) (missing []File, _ er
 	}
 	for it.First(); it.Valid(); {
 		id, _ := parseOwnerKey(it.Key())
-		if !f.has(id) {
+		if !f.Has(id) {
 			missing = append(missing, id)
 		}
 		it.SeekGE(ownersEnd(id))
 	}
 	return missing, it.Close()
-}
-
-func (f *Files) has(id File) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.files[id] != nil
 }

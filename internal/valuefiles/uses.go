@@ -15,10 +15,9 @@ const entryPatience = time.Minute
 // uses says who needs a file.
 type uses struct {
 	size int64
-	pins int
 	// synced has the offsets of the values that this process has written since the file was last sealed. Only these can be
 	// claimed: after a restart, a read cannot tell whether a value is on the disk or only in its cache.
-	synced    map[uint32]struct{}
+	synced    map[uint32]bool
 	unclaimed time.Time // of the last write, if no claim has followed
 	lastIndex uint64    // of the newest entry that refers to the file
 	sealed    bool      // nothing was written since [Files.Seal]
@@ -32,61 +31,86 @@ type uses struct {
 
 func (u *uses) wrote(blocks []Block) {
 	if u.synced == nil {
-		u.synced = make(map[uint32]struct{})
+		u.synced = make(map[uint32]bool)
 	}
 	for _, b := range blocks {
-		u.synced[b.Offset], u.size = struct{}{}, max(u.size, int64(b.Offset)+int64(b.Size))
+		u.synced[b.Offset], u.size = true, max(u.size, int64(b.Offset)+int64(b.Size))
 	}
-	u.unclaimed = time.Now()
+	u.unclaimed, u.examined, u.sealed, u.end = time.Now(), time.Time{}, false, 0
 }
 
 func (u *uses) forgetLog() { u.synced, u.lastIndex, u.unclaimed = nil, 0, time.Time{} }
 
-// Pin keeps a file until unpin is called. It creates the file if there is none.
-func (f *Files) Pin(id File) (unpin func(), err error) {
-	if unpin = f.PinExisting(id); unpin != nil {
-		return unpin, nil
-	}
-	f.naming <- struct{}{}
-	defer func() { <-f.naming }()
-	if unpin = f.PinExisting(id); unpin != nil {
-		return unpin, nil
-	}
-	if err := f.create(id); err != nil {
-		return nil, err
-	}
-	return f.PinExisting(id), nil
+// traffic says when a group has last written and claimed a value.
+type traffic struct{ wrote, claimed time.Time }
+
+// awaitsEntry reports whether values of a file may still get their entry. On a slow link, that comes long after its first
+// value. So the time counts from the group's last write, unless another entry has come since.
+func (t traffic) awaitsEntry(u *uses) bool {
+	return time.Since(u.unclaimed) < entryPatience || u.unclaimed.After(t.claimed) && time.Since(t.wrote) < entryPatience
 }
 
-// PinExisting is like Pin, but returns nil if there is no such file. It does not wait for the disk.
-func (f *Files) PinExisting(id File) (unpin func()) {
+// Pin keeps a file, and lets its values be claimed, until unpin is called. The file need not exist yet.
+func (f *Files) Pin(id File) (unpin func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	u := f.files[id]
-	if u == nil {
-		return nil
-	}
-	u.pins, u.sealed, u.end, u.examined = u.pins+1, false, 0, time.Time{}
+	f.pins[id]++
 	return func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		u.pins--
+		f.unpin(id)
 	}
 }
 
-// Claim reports whether a value is durable. If so, it stays until the log begins behind an index.
-func (f *Files) Claim(group uint32, r Ref, index uint64) bool {
+func (f *Files) unpin(id File) {
+	if f.pins[id]--; f.pins[id] == 0 {
+		delete(f.pins, id)
+	}
+}
+
+// CanClaim reports whether a value is durable, or is being written. In a pinned file, it stays so.
+func (f *Files) CanClaim(group uint32, r Ref) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	u := f.files[File{group, r.Number}]
-	if u == nil {
-		return false
+	p := placeOf(group, r)
+	return f.isSynced(p) || f.writes[p] != nil
+}
+
+func (f *Files) isSynced(p place) bool {
+	u := f.files[p.File]
+	return u != nil && u.synced[p.offset]
+}
+
+// Claim waits for the write of a value, and reports whether that is durable. If so, it stays until the log begins
+// behind an index.
+func (f *Files) Claim(group uint32, r Ref, index uint64) bool {
+	p := placeOf(group, r)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for !f.isSynced(p) {
+		w := f.writes[p]
+		if w == nil {
+			return false
+		}
+		f.mu.Unlock()
+		<-w.done
+		f.mu.Lock()
 	}
-	_, synced := u.synced[r.Offset]
-	if synced {
-		u.lastIndex, u.unclaimed = max(u.lastIndex, index), time.Time{}
+	u := f.files[p.File]
+	u.lastIndex, u.unclaimed = max(u.lastIndex, index), time.Time{}
+	f.groups[group] = traffic{wrote: f.groups[group].wrote, claimed: time.Now()}
+	return true
+}
+
+// EndClaims notes that a log has lost its entries after an index, durably.
+func (f *Files) EndClaims(group uint32, last uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id, u := range f.files {
+		if id.Group == group {
+			u.lastIndex = min(u.lastIndex, last)
+		}
 	}
-	return synced
 }
 
 // ResetClaims tells which files the log of a starting replica needs: the index of the newest entry, by their number.
@@ -125,10 +149,10 @@ func (f *Files) Seal(groups map[uint32]Progress, all bool) (found []Candidate) {
 	defer f.mu.Unlock()
 	for id, u := range f.files {
 		p, known := groups[id.Group], !u.examined.IsZero()
-		if u.pins > 0 || u.lastIndex >= p.First || u.end > 0 {
+		if f.pins[id] > 0 || u.lastIndex >= p.First || u.end > 0 {
 			continue
 		}
-		if !all && (time.Since(u.unclaimed) < entryPatience || known && u.examinedAt == p.Applied) {
+		if !all && (f.groups[id.Group].awaitsEntry(u) || known && u.examinedAt == p.Applied) {
 			continue
 		}
 		u.synced, u.sealed = nil, true
@@ -144,7 +168,7 @@ func (f *Files) Seal(groups map[uint32]Progress, all bool) (found []Candidate) {
 
 // Unsettled reports whether a file of these groups is pinned, although no entry of the log refers to it.
 func (f *Files) Unsettled(groups map[uint32]Progress) bool {
-	return len(f.where(func(id File, u *uses) bool { return u.pins > 0 && u.lastIndex < groups[id.Group].First })) > 0
+	return len(f.where(func(id File, u *uses) bool { return f.pins[id] > 0 && u.lastIndex < groups[id.Group].First })) > 0
 }
 
 // Examined notes that a file was worth keeping when the entries up to an index were applied.
@@ -181,7 +205,7 @@ func (f *Files) deleteEnded(id File) (deleted bool, _ error) {
 	defer func() { <-f.naming }()
 	f.mu.Lock()
 	u := f.files[id]
-	if u == nil || u.end == 0 || u.pins > 0 || f.isRead(u) {
+	if u == nil || u.end == 0 || f.pins[id] > 0 || f.isRead(u) {
 		f.mu.Unlock()
 		return false, nil
 	}

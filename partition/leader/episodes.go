@@ -303,6 +303,7 @@ func (ep *episodes) execute(j *job) {
 }
 
 func (ep *episodes) giveBack(j *job) {
+	j.time.returned.Store(true)
 	if !j.staging.Load() && ep.hasLongPayload(j) {
 		j.staging.Store(true)
 		go func() { // the caller may be one that must not wait
@@ -312,7 +313,6 @@ func (ep *episodes) giveBack(j *job) {
 		return
 	}
 	j.cutOff = j.err != nil && (ep.ctx.Err() != nil || lostItsHost(j.err))
-	j.time.returned.Store(true)
 	if err := ep.inputs.push(j, internalInputs); err != nil { // the leadership has ended
 		j.fail()
 	}

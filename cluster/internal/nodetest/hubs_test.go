@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/raftlog"
 )
 
 // TestHubLimits: a small limit holds exactly, although the instances are in different partitions and the
@@ -118,6 +119,25 @@ func TestHubSettingsTogether(t *testing.T) {
 		// This must not drop the other settings: the retention of all other task hubs may be shorter.
 		if err := a.SetTaskHub(t.Context(), "hub-1", nil, history.HubOpenInstances); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("a field without settings: %v", err)
+		}
+	})
+}
+
+// With many task hubs, the layout is a large value. Each later leader of the system group must read it from its file.
+func TestLayoutInAFile(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.configure = func(c *cluster.Config) { c.TuneRaft = func(c *raftlog.Config) { c.ValueFilesFrom = 100 } }
+		w.three()
+		for _, name := range []string{"a", "b", "c"} {
+			if err := w.nodes[name].SetTaskHub(t.Context(), history.TaskHub("hub-"+name), &history.HubSettings{}); err != nil {
+				t.Fatal(err)
+			}
+			w.kill(name)
+			w.start(name, 3)
+			w.ready()
+		}
+		if err := w.nodes["a"].SetTaskHub(t.Context(), "last", &history.HubSettings{}); err != nil || len(w.nodes["a"].Values().Of(0)) == 0 {
+			t.Errorf("error %v, and files %v", err, w.nodes["a"].Values().All())
 		}
 	})
 }

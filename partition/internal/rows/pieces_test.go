@@ -3,6 +3,7 @@ package rows
 import (
 	"bytes"
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/reprise-run/reprise/internal/testing/memrows"
@@ -23,6 +24,12 @@ func TestRowsReadBack(t *testing.T) {
 		}
 		if got, err := ReadPart(s, key, size, size/3, size); !bytes.Equal(got, data[size/3:]) || err != nil {
 			t.Errorf("the end of %d bytes reads back as %d others, %v", size, len(got), err)
+		}
+		head, rests := Parts(data)
+		for n := range pieces {
+			if value, _ := s.Get(PieceKey(key, n)); len(rests) != pieces || !bytes.Equal(value, slices.Concat(head, rests[n])) {
+				t.Errorf("%d bytes: piece %d differs from its parts", size, n)
+			}
 		}
 		if Delete(s, key, pieces); len(s) > 0 {
 			t.Errorf("%d bytes: %d pieces are left", size, len(s))

@@ -121,7 +121,7 @@ func (s *System) away(l *layout.Layout, dead time.Duration) []peer.NodeID {
 // begin returns the layout with which a leadership begins. It commits one if the group is
 // new, was recovered, or has the layout of an older release.
 func (s *System) begin(ctx context.Context, log *raftlog.Leadership, generation uint64) (*layout.Layout, error) {
-	current, stored, err := readLayout(log.State(), s.known)
+	current, stored, err := readLayout(log, s.known)
 	if err != nil {
 		return nil, err
 	}
@@ -199,17 +199,16 @@ func (s *System) Change(ctx context.Context, with func(*layout.Layout) *layout.L
 }
 
 // readLayout returns the layout of the system group, and its stored form; nil if the group is new.
-func readLayout(state pebble.Reader, known int) (_ *layout.Layout, stored []byte, _ error) {
-	value, closer, err := state.Get(LayoutKey)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, nil, nil
-	}
+func readLayout(log *raftlog.Leadership, known int) (_ *layout.Layout, stored []byte, _ error) {
+	stored, err := log.Get(LayoutKey)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read layout: %w", err)
 	}
-	stored = slices.Clone(value)
+	if stored == nil {
+		return nil, nil, nil
+	}
 	l, err := layout.Decode(stored, known)
-	return l, stored, errors.Join(err, closer.Close())
+	return l, stored, err
 }
 
 // commitLayout writes the layout and waits until this replica has applied it.
