@@ -24,7 +24,7 @@ import (
 // [Entity.Key] returns the address of one entity. An entity starts to exist with its first
 // successful operation. Until then, its state is the zero value.
 //
-// Each operation decodes and encodes the state, so unexported fields are zero when it begins. An operation fails if
+// Each operation gets the state as if it were freshly decoded, so unexported fields are zero. An operation fails if
 // it leaves a state that cannot be decoded.
 //
 // # Deployments

@@ -1,7 +1,6 @@
 package reprise
 
 import (
-	"bytes"
 	crand "crypto/rand"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/internal/reason"
 )
@@ -41,6 +41,8 @@ type EntityCode struct {
 	// decode and encode convert the state between a payload and a pointer to its type.
 	decode     func(history.Payload) (any, error)
 	encode     func(any) (history.Payload, error)
+	plan       *fields.Plan // copies the state; nil if only the codec can
+	recent     *recentStates
 	operations map[string]OperationHandler // by name in lower case
 }
 
@@ -54,6 +56,7 @@ func newEntityCode[State any](r *Registry, name string) *EntityCode {
 			return &s, err
 		},
 		encode: func(s any) (history.Payload, error) { return EncodePayload(r.codec, what, *s.(*State)) },
+		plan:   copyingPlan[State](r.codec), recent: new(recentStates),
 	}
 }
 
@@ -75,16 +78,18 @@ type EntityInfo struct {
 	ParksPanics bool
 }
 
-// EntityRun runs operations of one entity, one after the other. Each one gets a state that
-// is freshly decoded, so it sees the same in a long run as alone. It is not safe for concurrent use.
+// EntityRun runs operations of one entity, one after the other. Each one gets a state of its own, equal to a
+// freshly decoded one, so it sees the same in a long run as alone. It is not safe for concurrent use.
 type EntityRun struct {
 	code     *EntityCode
 	info     EntityInfo
-	value    any // pointer to a decoded state that no operation has seen; nil: there is none
+	state    *entityState // after the operations that have results
+	whole    *entityState // the last version of which the code was found to know all fields
+	value    any          // pointer to a decoded state that no operation has seen; nil: there is none
 	unfit    *history.UnfitError
 	panicked *OperationPanic
-	batch    history.Batch
-	bytes    int // size of the results, and of what is sent
+	batch    history.Batch // its State is from before the run
+	bytes    int           // size of the results, and of what is sent
 	// rewritten is set once this code has encoded the state.
 	rewritten bool
 	// deletes is set by an operation that deletes the entity. The leader must see that, so no other one follows.
@@ -95,11 +100,24 @@ type EntityRun struct {
 
 // Begin begins a run. state is nil if the entity does not exist.
 func (c *EntityCode) Begin(info EntityInfo, state history.Payload) *EntityRun {
-	return &EntityRun{code: c, info: info, batch: history.Batch{State: state}}
+	return &EntityRun{code: c, info: info, state: c.recent.find(entityAddress{info.Hub, info.Entity}, state), batch: history.Batch{State: state}}
 }
 
-// Batch returns the outcome of the operations so far.
-func (r *EntityRun) Batch() history.Batch { return r.batch }
+// Done returns how many operations have a result.
+func (r *EntityRun) Done() int { return len(r.batch.Results) }
+
+// Batch returns the outcome of the operations so far. It may have to encode the state.
+func (r *EntityRun) Batch() history.Batch {
+	state, err := r.code.payload(r.state)
+	if err != nil { // only a bug in [fields.Plan.Copy] leads here; the operations wait, and nothing is lost
+		r.unfit = &history.UnfitError{Kind: history.UnfitState, Failure: FailureOf(r.code.codec, err)}
+		return history.Batch{State: r.batch.State}
+	}
+	r.code.recent.add(entityAddress{r.info.Hub, r.info.Entity}, *r.state)
+	batch := r.batch
+	batch.State = state
+	return batch
+}
 
 // Full reports whether the run should end, because it has much to record, deletes the entity, is [EntityRun.Unfit] or has [EntityRun.Panicked].
 func (r *EntityRun) Full() bool {
@@ -130,7 +148,7 @@ const maxRunBytes = 4 << 20
 func (r *EntityRun) Do(operation string, trace history.Trace, input history.Payload) {
 	e := &EntityContext{
 		codec: &codecs.Scope{Codec: r.code.codec, Outage: &r.outage}, logger: r.code.logger, info: r.info, operation: operation, trace: trace,
-		exists: r.batch.State != nil, state: r.batch.State,
+		exists: r.state.exists(), state: r.state,
 	}
 	if e.logger == nil {
 		e.logger = slog.Default()
@@ -213,7 +231,7 @@ func (r *EntityRun) call(e *EntityContext, input history.Payload) (result histor
 	if err == nil || r.info.Fit == history.FitAny || r.code.codec == JSON {
 		return result, err
 	}
-	if e.unfit != 0 && r.code.isUnreadable(input) || r.code.isOutOfOrder(err, r.batch.State) {
+	if e.unfit != 0 && r.code.isUnreadable(input) || r.code.isOutOfOrder(err, r.state.data) {
 		e.unfit = history.UnfitCodec
 	}
 	return result, err
@@ -263,12 +281,8 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 	r.rewritten = r.rewritten || e.encoded
 	r.batch.KeepsWriter = r.info.Older && !r.rewritten
 	r.batch.KeepsEvents = len(r.batch.Decided) > 0
-	switch {
-	case e.deleted || e.state == nil:
-		r.value = nil
-		r.batch.State = nil
-	case !bytes.Equal(e.state, r.batch.State) || r.batch.State == nil:
-		r.batch.State = e.state
+	if r.state = e.state; e.deleted || !e.state.exists() {
+		r.state, r.value = new(entityState), nil
 	}
 }
 
@@ -299,10 +313,10 @@ type EntityContext struct {
 	// trace is the trace of the operation, and of everything that it sends.
 	trace  history.Trace
 	exists bool
-	// state is the encoded state after the operation, unless deleted is true.
-	state   history.Payload
+	// state is the state after the operation, unless deleted is true.
+	state   *entityState
 	deleted bool
-	encoded bool  // by this operation
+	encoded bool  // state is a new version
 	rewrite bool  // see [EntityContext.Rewrite]
 	loss    error // says what the encoding would lose
 	over    bool

@@ -16,20 +16,31 @@ import (
 
 // takeState gives the operation a decoded state of its own.
 func (r *EntityRun) takeState(e *EntityContext) (err error) {
-	if e.value, r.value = r.value, nil; e.value != nil {
-		return nil
-	}
+	s := e.state
 	e.unfit = history.UnfitState
-	if e.value, err = r.code.decode(e.state); err != nil {
-		return err
+	if e.value, r.value = r.value, nil; e.value == nil && s.value != nil {
+		e.value = r.code.plan.CopyAgain(s.value)
+	}
+	if e.value == nil {
+		if e.value, err = r.code.decode(s.data); err != nil {
+			return err
+		}
+	}
+	if s.value == nil && s.exists() {
+		// A copy differs if the stored bytes have what an encoding would omit, such as an empty list.
+		if copied := r.code.copy(e.value); copied != nil && reflect.DeepEqual(copied, e.value) {
+			s.value = copied
+		}
 	}
 	best, older := r.info.Fit == history.FitBest, r.info.Older && r.info.Fit != history.FitAny
-	if e.state == nil || r.rewritten || !best && !older && r.code.fields == nil {
+	if !s.exists() || s.own || s == r.whole || !best && !older && r.code.fields == nil {
 		return nil
 	}
 	e.unfit = history.UnfitSecondChoice
 	var renamed bool
-	renamed, e.loss = r.code.lossOf(e.state, valueAt(e.value), older)
+	if renamed, e.loss = r.code.lossOf(s.data, valueAt(e.value), older); e.loss == nil && s.value != nil {
+		r.whole = s
+	}
 	if best {
 		return e.loss
 	}
@@ -39,8 +50,7 @@ func (r *EntityRun) takeState(e *EntityContext) (err error) {
 	return nil
 }
 
-// keepState encodes the state after an operation, and decodes it for the next one. So an operation
-// fails if it leaves a state that would park the entity.
+// keepState takes the state that an operation has left. The operation fails if that would park the entity.
 func (r *EntityRun) keepState(e *EntityContext) error {
 	if e.deleted && dropsField(e.loss) && strings.EqualFold(e.operation, DeleteOperation) {
 		return nil // it is meant to lose all fields
@@ -48,35 +58,66 @@ func (r *EntityRun) keepState(e *EntityContext) error {
 	if e.deleted {
 		return e.refuseLoss()
 	}
+	if e.state.value == nil || e.rewrite {
+		return r.encodeState(e)
+	}
+	switch copied := r.code.copy(e.value); {
+	case copied == nil:
+	case !reflect.DeepEqual(copied, e.state.value):
+		e.state, e.encoded = &entityState{value: copied, own: true}, true
+		return e.refuseLoss()
+	case e.state.own:
+		return nil
+	case !r.code.shape.Decodes: // see [EntityCode.renewed]
+		r.keepUnchanged(e, e.state.data)
+		return nil
+	}
+	return r.encodeState(e)
+}
+
+// encodeState is the part of keepState that works with any codec and any value. It encodes the state, and decodes it for
+// the next operation.
+func (r *EntityRun) encodeState(e *EntityContext) error {
+	stored, err := r.code.payload(e.state)
+	if err != nil {
+		return err
+	}
 	state, err := r.code.encode(e.value)
 	if errors.Is(err, fields.ErrLostField) { // the type is wrong, and not the operation
 		e.unfit = history.UnfitState
 	}
-	if err != nil || e.state != nil && bytes.Equal(state, e.state) {
+	if err != nil || stored != nil && bytes.Equal(state, stored) {
 		return err
 	}
 	if r.value, err = r.code.decode(state); err != nil {
 		return err
 	}
 	// Other bytes need not be another value: the codec may encrypt, or the stored ones have unknown fields.
-	if e.state != nil && !r.rewritten && !e.rewrite {
+	if stored != nil && !r.rewritten && !e.rewrite {
 		e.unfit = history.UnfitState
-		before, err := r.code.decode(e.state)
+		before, err := r.code.decode(stored)
 		if err != nil {
 			return err
 		}
 		if e.unfit = 0; reflect.DeepEqual(before, r.value) || reflect.DeepEqual(before, e.value) {
 			if r.value = nil; !r.info.Older && e.loss == nil {
-				if e.state, err = r.code.renewed(e.state, state); err != nil {
+				if stored, err = r.code.renewed(stored, state); err != nil {
 					return err
 				}
 			}
-			e.state = r.code.underPresentKey(e.state)
+			r.keepUnchanged(e, stored)
 			return nil
 		}
 	}
-	e.state, e.encoded = state, true
+	e.state, e.encoded = &entityState{data: state, own: true}, true
 	return e.refuseLoss()
+}
+
+// keepUnchanged sets the bytes to store after an operation that has changed nothing.
+func (r *EntityRun) keepUnchanged(e *EntityContext, data history.Payload) {
+	if data = r.code.underPresentKey(data); !bytes.Equal(data, e.state.data) {
+		e.state = &entityState{data: data}
+	}
 }
 
 // hasChanged reports whether a successful operation has changed the state. One that only reads a new entity has not.

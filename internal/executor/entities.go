@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-run/reprise/internal/private"
 )
 
-// Entities runs the entities of a registry. It implements leader.EntityExecutor. It keeps
-// nothing between two runs, because each request has the state.
+// Entities runs the entities of a registry. It implements leader.EntityExecutor. It needs
+// nothing from earlier runs, because each request has the state.
 type Entities struct {
 	registry *reprise.Registry
 	options  Options
@@ -72,25 +72,26 @@ func (e *Entities) Operations(ctx context.Context, req contract.EntityRequest) (
 		Hub: req.Key.Hub, Entity: req.Key.Instance, Execution: req.Key.Execution, Now: req.Now, NextID: req.NextID, Full: req.Full,
 		Fit: req.Fit, Older: req.Older, ParksPanics: req.ParksPanics,
 	}, req.State)
-	for ctx.Err() == nil && len(run.Batch().Results) < len(calls) && !run.Full() {
+	for ctx.Err() == nil && run.Done() < len(calls) && !run.Full() {
 		operate(ctx, t.label, run, calls)
 	}
 	if err := ctx.Err(); err != nil {
 		return history.Batch{}, err
 	}
-	if unfit := run.Unfit(); unfit != nil && len(run.Batch().Results) == 0 {
+	outcome := run.Batch()
+	if unfit := run.Unfit(); unfit != nil && len(outcome.Results) == 0 {
 		return history.Batch{}, asCodecError(unfit)
 	}
-	if p := run.Panicked(); p != nil && len(run.Batch().Results) == 0 {
+	if p := run.Panicked(); p != nil && len(outcome.Results) == 0 {
 		return history.Batch{}, e.reportPanic(&req, calls[0].name, p)
 	}
-	for i, r := range run.Batch().Results {
+	for i, r := range outcome.Results {
 		if r.Failure != nil && calls[i].signal {
 			e.options.Logger.Warn("a signaled operation failed", "taskhub", string(req.Key.Hub),
 				"entity", string(req.Key.Instance), "operation", calls[i].name, private.FailureAttr(r.Failure))
 		}
 	}
-	return run.Batch(), nil
+	return outcome, nil
 }
 
 // operate runs operations on a new goroutine until all are done, or the run is full. It also
@@ -101,7 +102,7 @@ func operate(ctx context.Context, label string, run *reprise.EntityRun, calls []
 		defer close(over)
 		batch.GrowStack()
 		labelled(label, func() {
-			for n := len(run.Batch().Results); n < len(calls) && !run.Full() && ctx.Err() == nil; n++ {
+			for n := run.Done(); n < len(calls) && !run.Full() && ctx.Err() == nil; n++ {
 				run.Do(calls[n].name, calls[n].trace, calls[n].input)
 			}
 		})

@@ -11,5 +11,7 @@
 //
 // Of an event or an update, [RoundTrip.Only] the fields count that another release has in its [Catalog].
 //
+// [Plan.Copy] gives the result of a trip through JSON without making it.
+//
 // [HiddenIn] and [Mirror] are for fields that a codec would lose in any release.
 package fields

@@ -29,10 +29,12 @@ type Plan struct {
 type trait uint8
 
 const (
-	isTime  trait = 1 << iota
-	isAny         // an interface
-	isOwn         // it encodes or decodes itself, and is no time
-	isLossy       // it has a lost member
+	isTime   trait = 1 << iota
+	isAny          // an interface
+	isOwn          // it encodes or decodes itself, and is no time
+	isLossy        // it has a lost member
+	isShared       // only in Plan.has: a pointer, a slice, a map or an interface, which an assignment does not copy
+	isOdd          // only in Plan.has; see [isOddType] and [isOddField]
 )
 
 type member struct {
@@ -42,6 +44,8 @@ type member struct {
 	tagged   bool
 	optional bool // it is not missed
 	lost     bool // JSON leaves it out, although no tag says so
+
+	omitEmpty, omitZero bool
 }
 
 var plans sync.Map // by type
@@ -104,6 +108,12 @@ func (all *planner) plan(t reflect.Type) *Plan {
 	case marshals(pointer):
 		p.is, p.problem = isOwn, fmt.Errorf("type %v encodes itself, but cannot decode that: write a method UnmarshalJSON or UnmarshalText", t)
 	}
+	if isOddType(t) {
+		p.has |= isOdd
+	}
+	if canBeNil(t.Kind()) {
+		p.has |= isShared
+	}
 	if hasElem(t) {
 		p.elem = all.plan(t.Elem())
 	} else if t.Kind() == reflect.Struct {
@@ -128,12 +138,16 @@ func (all *planner) addMembers(p *Plan, t reflect.Type, at []int, outer []reflec
 			name = ""
 		}
 		m := member{name: cmp.Or(name, f.Name), index: slices.Concat(at, f.Index), tagged: name != "", optional: optional || f.Type.Kind() == reflect.Pointer}
+		m.omitEmpty, m.omitZero = slices.Contains(options[1:], "omitempty"), slices.Contains(options[1:], "omitzero")
+		if isOddField(f, name, options[1:]) {
+			p.has |= isOdd
+		}
 		switch embeds := f.Anonymous && inner.Kind() == reflect.Struct; {
 		case f.Tag.Get("json") == "-", (f.Anonymous || !f.IsExported()) && inner.PkgPath() == "sync": // a lock is no data
 		case embeds && name == "" && (p.is != isOwn || !codesItself(inner)):
 			all.addMembers(p, inner, m.index, append(outer, t), m.optional)
 		case f.IsExported() || embeds:
-			m.plan, m.optional = all.plan(f.Type), m.optional || slices.Contains(options[1:], "omitempty") || slices.Contains(options[1:], "omitzero")
+			m.plan, m.optional = all.plan(f.Type), m.optional || m.omitEmpty || m.omitZero
 			p.members = append(p.members, m)
 		case f.Name != "_" && f.Type.Size() > 0 && !isProtobuf(t):
 			m.lost = true

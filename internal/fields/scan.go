@@ -74,8 +74,7 @@ func (s *scanner) noteGap(format string, args ...any) {
 
 // takesNull reports whether null may stand for a value of the type. Otherwise encoding/json just leaves it zero.
 func (p *Plan) takesNull() bool {
-	switch p.t.Kind() {
-	case reflect.Pointer, reflect.Interface, reflect.Slice, reflect.Map:
+	if canBeNil(p.t.Kind()) {
 		return true
 	}
 	pointer := reflect.PointerTo(p.t)
