@@ -90,6 +90,7 @@ func (e strayField) Unwrap() error { return e.error }
 
 // decodeWhole decodes a payload that must [fit].
 func decodeWhole(c Codec, what string, p history.Payload, into any, check *fieldCheck) error {
+	c = decryptingOnce(c)
 	if err := decodePayload(c, what, p, into); err != nil {
 		return err
 	}
@@ -184,6 +185,21 @@ func makeExact(s codecs.Scope, p history.Payload, into any) {
 	if h, ok := s.Execution.(*engine.Handle); plan.MayBeInexact() && !isCustom(s.Codec) && (!ok || h.Rules().HasWholeValues()) {
 		plan.MakeExact(v, plainOf(s.Codec, p))
 	}
+}
+
+// decryptingOnce returns a codec for a caller that reads the same payload several times. A codec of the user is not
+// trusted to leave the bytes alone.
+func decryptingOnce(c Codec) Codec {
+	encrypting, ok := codecs.Of(c).Codec.(*envelope.Codec)
+	if !ok || encrypting.Plain != JSON {
+		return c
+	}
+	if _, scoped := c.(*codecs.Scope); !scoped {
+		return encrypting.Remembering()
+	}
+	s := codecs.Of(c)
+	s.Codec = encrypting.Remembering()
+	return &s
 }
 
 // plainOf decrypts a payload that the codec has decoded.

@@ -98,7 +98,7 @@ func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	h.Rules().BeginEdition(r.edition)
 	started := h.Started()
 	root := newScope(nil, nil)
-	codec := &codecs.Scope{Codec: r.codec, Execution: h, Custom: isCustom(r.codec)}
+	codec := &codecs.Scope{Codec: decryptingOnce(r.codec), Execution: h, Custom: isCustom(r.codec)}
 	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root, main: branch{home: root, scope: root}}, scope: root}
 	root.opener = &o.main
 	if envelope.Encrypts(r.codec) {

@@ -71,7 +71,18 @@ func (k *Keys) Open(p history.Payload) (history.Payload, error) {
 	if !p.Encrypted() {
 		return p, nil
 	}
-	return k.open(aPayload, p)
+	var last *lastPayload
+	if k != nil {
+		last = k.last
+	}
+	if plain := last.get(p); plain != nil {
+		return plain, nil
+	}
+	plain, err := k.open(aPayload, p)
+	if err == nil {
+		last.set(p, plain)
+	}
+	return plain, err
 }
 
 // OpenIfPossible is like [Keys.Open], but returns p itself if that fails. People then see that it is encrypted.

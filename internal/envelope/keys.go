@@ -39,6 +39,7 @@ type Keys struct {
 	// lines are those of the file. encryptLine is the one that begins with [Encrypt].
 	lines       []string
 	encryptLine int
+	last        *lastPayload // see [Codec.Remembering]
 }
 
 // NewKey returns a random key as it stands in a file.
