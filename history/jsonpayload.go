@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"unicode/utf8"
+
+	"github.com/reprise-run/reprise/internal/longjson"
 )
 
 // JSONPayload is a user's payload in a request or an answer. Give its field the option omitzero.
@@ -43,18 +45,13 @@ func namesBytes(data []byte) bool {
 	return isObject && bytes.HasPrefix(bytes.TrimSpace(rest), []byte(`"$bytes"`))
 }
 
-// Compact returns the value without spaces, if it is JSON that a message can hold.
+// Compact returns the value without spaces, if it is JSON that a message can hold. If it has none, that is v itself.
 func (v JSONPayload) Compact() (_ JSONPayload, ok bool) {
-	const nest = "[[[[[[[[[[[[[[[[" // parsers limit the depth, and the message adds to that of the value
-	const unnest = "]]]]]]]]]]]]]]]]"
-	if !utf8.Valid(v) || !json.Valid(v) {
+	const levels = 16 // parsers limit the depth, and the message adds to that of the value
+	if !utf8.Valid(v) {
 		return nil, false
 	}
-	var out bytes.Buffer
-	if json.Compact(&out, append(append([]byte(nest), v...), unnest...)) != nil {
-		return nil, false
-	}
-	return out.Bytes()[len(nest) : out.Len()-len(unnest)], true
+	return longjson.Compact(v, levels)
 }
 
 // unmarshalKnown is [json.Unmarshal], but refuses unknown fields. A decoder does not pass that setting on to the methods

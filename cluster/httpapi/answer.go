@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/longjson"
 	"github.com/reprise-run/reprise/internal/streamhttp"
 )
 
@@ -66,9 +67,7 @@ func (h *Handler) reply(w http.ResponseWriter, r *http.Request, a answer) {
 func (h *Handler) send(w http.ResponseWriter, a answer) {
 	var body bytes.Buffer
 	if a.body != nil {
-		encoder := json.NewEncoder(&body)
-		encoder.SetEscapeHTML(false) // people copy URLs with &
-		if err := encoder.Encode(a.body); err != nil {
+		if err := encodeBody(&body, a.body); err != nil {
 			h.send(w, failure(fmt.Errorf("encode the answer: %w", err)))
 			return
 		}
@@ -88,6 +87,25 @@ func (h *Handler) send(w http.ResponseWriter, a answer) {
 	if err = cmp.Or(err, control.Flush()); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		h.log.Debug("failed to send an HTTP answer", "error", err)
 	}
+}
+
+// compactJSON is a body that needs no further check.
+type compactJSON []byte
+
+// encodeBody writes a body as one line of JSON. The encoder would read a text that is JSON already byte by byte.
+func encodeBody(to *bytes.Buffer, body any) error {
+	text, ready := body.(compactJSON)
+	if raw, ok := body.(json.RawMessage); ok {
+		text, ready = longjson.Compact(raw, 0)
+	}
+	if ready {
+		to.Grow(len(text) + 1)
+		to.Write(text)
+		return to.WriteByte('\n')
+	}
+	encoder := json.NewEncoder(to)
+	encoder.SetEscapeHTML(false) // people copy URLs with &
+	return encoder.Encode(body)
 }
 
 // textPayload returns a text as a JSON string. An empty text is no payload.

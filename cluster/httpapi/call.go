@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/longjson"
 	"github.com/reprise-run/reprise/internal/memory"
 )
 
@@ -183,7 +184,7 @@ func (c *call) validJSON() (history.Payload, error) {
 	if len(body) == 0 {
 		return nil, nil
 	}
-	if !json.Valid(body) {
+	if !longjson.Valid(body, 0) {
 		return nil, invalid("the body is not JSON: %v", json.Unmarshal(body, new(json.RawMessage)))
 	}
 	return body, nil

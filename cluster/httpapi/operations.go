@@ -75,7 +75,7 @@ func (h *Handler) serveOperation(w http.ResponseWriter, r *http.Request) answer 
 	}
 	admission.End(resultOf(err), about)
 	if err == nil {
-		return found(body)
+		return found(compactJSON(body))
 	}
 	if api.CodeOf(err) == api.CodeInternal {
 		h.log.Error("request failed", "method", wish.Method, "error", err)

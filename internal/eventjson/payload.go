@@ -1,12 +1,11 @@
 package eventjson
 
 import (
-	"bytes"
 	"encoding/json"
-	"slices"
 	"unicode/utf8"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/longjson"
 )
 
 // Payload returns a payload as JSON. An empty payload becomes null. One that is not JSON, or is nested too deeply
@@ -21,7 +20,7 @@ func Payload(p history.Payload) json.RawMessage {
 		value = map[string]any{"encrypted": true, "base64": []byte(p)}
 	case !utf8.Valid(p):
 		value = map[string][]byte{"base64": p}
-	case nests(p):
+	case longjson.Valid(p, ownDepth):
 		return json.RawMessage(p)
 	default:
 		value = string(p)
@@ -30,14 +29,8 @@ func Payload(p history.Payload) json.RawMessage {
 	return text
 }
 
-// Go's parser accepts maxDepth levels. Our documents have fewer than ownDepth levels around a payload.
-const maxDepth, ownDepth = 10000, 16
-
-// nests reports whether a payload is JSON that stays valid within one of our documents.
-func nests(p []byte) bool {
-	return json.Valid(p) && (len(p) < 2*(maxDepth-ownDepth) ||
-		json.Valid(slices.Concat(bytes.Repeat([]byte("["), ownDepth), p, bytes.Repeat([]byte("]"), ownDepth))))
-}
+// Our documents have fewer than ownDepth levels around a payload.
+const ownDepth = 16
 
 // Failure is the JSON form of a failure.
 type Failure struct {

@@ -1,4 +1,4 @@
-// Package longjson decodes JSON like encoding/json, but faster if most of it is long strings.
+// Package longjson decodes and validates JSON like encoding/json, but faster if most of it is long strings.
 //
 // encoding/json reads each byte of a string three times, one by one. So this package lifts the long strings out of
 // the text, and leaves a short marker for each. encoding/json decodes the rest, and then the strings replace their

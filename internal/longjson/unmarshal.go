@@ -13,9 +13,12 @@ import (
 // longBytes is the length from which a string is worth lifting.
 const longBytes = 512
 
+// minBytes is the length from which a text is searched for such strings.
+const minBytes = 8 * longBytes
+
 // Unmarshal has the same result and the same error as [json.Unmarshal]. The value does not refer to data.
 func Unmarshal(data []byte, v any) error {
-	if len(data) >= 8*longBytes && unmarshalLifted(data, v, longBytes) {
+	if len(data) >= minBytes && unmarshalLifted(data, v, longBytes) {
 		return nil
 	}
 	return json.Unmarshal(data, v)
