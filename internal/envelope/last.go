@@ -29,7 +29,10 @@ type lastPayload struct {
 	pair weak.Pointer[openedPayload]
 }
 
-type openedPayload struct{ sealed, plain history.Payload }
+type openedPayload struct {
+	sealed, plain history.Payload
+	header        [headerBytes]byte // its salt tells if a buffer was reused for another envelope
+}
 
 func (l *lastPayload) set(sealed, plain history.Payload) {
 	if l == nil {
@@ -37,7 +40,7 @@ func (l *lastPayload) set(sealed, plain history.Payload) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pair = weak.Make(&openedPayload{sealed, plain})
+	l.pair = weak.Make(&openedPayload{sealed, plain, [headerBytes]byte(sealed)})
 }
 
 // get returns what an envelope holds, or nil.
@@ -47,7 +50,7 @@ func (l *lastPayload) get(sealed history.Payload) history.Payload {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if p := l.pair.Value(); p != nil && len(p.sealed) == len(sealed) && &p.sealed[0] == &sealed[0] {
+	if p := l.pair.Value(); p != nil && len(p.sealed) == len(sealed) && &p.sealed[0] == &sealed[0] && p.header == [headerBytes]byte(sealed) {
 		return p.plain
 	}
 	return nil

@@ -39,6 +39,8 @@ func TestTheLastPayloadIsDecryptedOnce(t *testing.T) {
 			t.Errorf("a damaged payload opens to %q", plain)
 		}
 	}
+	copy(two, one)
+	opens(c.Keys, two, "one")
 	if runtime.GC(); c.Keys.last.get(two) != nil {
 		t.Error("the codec keeps memory alive")
 	}
