@@ -173,11 +173,15 @@ func (s *scrubber) checkValues(ctx context.Context) error {
 	below := h.files.notes.Read().Below[valuesDir]
 	save := func(n *scrub.Notes) { n.Below[valuesDir], saved = below, time.Now() }
 	defer h.files.update(save)
+	logged, err := h.loggedValues()
+	if err != nil {
+		return err
+	}
 	for _, id := range slices.Backward(h.values.All()) {
 		if id.Number >= below {
 			continue
 		}
-		if err := h.checkValueFile(id, func(bytes int) error { return s.pace(ctx, bytes) }); err != nil {
+		if err := h.checkValueFile(id, logged[id], func(bytes int) error { return s.pace(ctx, bytes) }); err != nil {
 			return err
 		}
 		if below = id.Number; time.Since(saved) >= scrubSavePause {
@@ -187,8 +191,24 @@ func (s *scrubber) checkValues(ctx context.Context) error {
 	return nil
 }
 
-// checkValueFile reads the values of a file to which rows refer. Damage is no error: each read notes it.
-func (h *Host) checkValueFile(id valuefiles.File, pace func(bytes int) error) error {
+// loggedValues returns the values of all logs. It leaves out a log with a damaged table, which the read has noted.
+func (h *Host) loggedValues() (map[valuefiles.File][]entryValue, error) {
+	logged := make(map[valuefiles.File][]entryValue)
+	for g := range h.values.Bytes() {
+		values, err := h.log.valuesOf(GroupID(g), 0, math.MaxUint64)
+		if err != nil && !pebble.IsCorruptionError(err) {
+			return nil, fmt.Errorf("read the log of group %d: %w", g, err)
+		}
+		for _, v := range values {
+			id := valuefiles.File{Group: g, Number: v.Number}
+			logged[id] = append(logged[id], v)
+		}
+	}
+	return logged, nil
+}
+
+// checkValueFile reads the values of a file to which rows or entries refer. Damage is no error: each read notes it.
+func (h *Host) checkValueFile(id valuefiles.File, logged []entryValue, pace func(bytes int) error) error {
 	uncache(h.fs, h.values.Path(id))
 	owners, err := valuefiles.Owners(h.state, id)
 	for i := 0; i < len(owners) && err == nil; i++ {
@@ -197,8 +217,26 @@ func (h *Host) checkValueFile(id valuefiles.File, pace func(bytes int) error) er
 			err = pace(len(value))
 		}
 	}
+	for i := 0; i < len(logged) && err == nil; i++ {
+		if err = h.checkLoggedValue(id, logged[i]); err == nil {
+			err = pace(int(logged[i].Size))
+		}
+	}
 	if pebble.IsCorruptionError(err) {
 		return nil
+	}
+	return err
+}
+
+// checkLoggedValue reads the value of an entry. Its row may not be applied yet, or may be deleted already.
+func (h *Host) checkLoggedValue(id valuefiles.File, v entryValue) error {
+	damage := h.values.Read(id.Group, v.Ref, make([]byte, v.Size))
+	if !pebble.IsCorruptionError(damage) {
+		return damage
+	}
+	now, err := h.log.valuesOf(GroupID(id.Group), v.index, v.index+1)
+	if slices.Contains(now, v) { // otherwise it was deleted meanwhile, with its file
+		h.values.NoteDamaged(id, damage)
 	}
 	return err
 }

@@ -25,8 +25,12 @@ func (s *Stopped) findDamagedFiles() error {
 			}
 		}
 	}
+	logged, err := h.loggedValues()
+	if err != nil {
+		return err
+	}
 	for _, id := range h.values.All() {
-		if err := h.checkValueFile(id, func(int) error { return nil }); err != nil {
+		if err := h.checkValueFile(id, logged[id], func(int) error { return nil }); err != nil {
 			return err
 		}
 	}

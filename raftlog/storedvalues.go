@@ -5,30 +5,38 @@ import (
 	"os"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/hashicorp/raft"
+
 	"github.com/reprise-run/reprise/internal/valuefiles"
 )
 
 // This file has what a start does about the files of values.
 
-// eachRef calls fn with the references of the stored entries from an index on.
-func (l *groupLog) eachRef(from uint64, fn func(index uint64, ref valuefiles.Ref)) error {
-	for index := max(from, l.first); l.first > 0 && index <= l.last; {
-		entries, err := l.store.readEntries(l.group, index, l.last)
-		if err != nil {
-			return err
-		}
-		for _, e := range entries {
-			refs, err := l.refsOf(&e)
-			if err != nil {
-				return err
-			}
-			for _, ref := range refs {
-				fn(e.Index, ref)
-			}
-		}
-		index += uint64(max(len(entries), 1))
+// valuesOf returns the values of the stored entries first ≤ index < end. No entry with values has its data in a file.
+func (s *logStore) valuesOf(g GroupID, first, end uint64) (values []entryValue, err error) {
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: entryKey(g, first), UpperBound: entryKey(g, max(first, end))})
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	defer func() { err = errors.Join(err, it.Close()) }() // Close returns the errors of the iterator
+	for it.First(); it.Valid(); it.Next() {
+		var e raft.Log
+		row, err := it.ValueAndErr()
+		if err == nil {
+			err = viewEntryValue(indexIn(it.Key()), row, &e)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if valueBytes(&e) == 0 {
+			continue
+		}
+		for _, ref := range refsIn(e.Data) {
+			values = append(values, entryValue{ref, e.Index})
+		}
+	}
+	return values, nil
 }
 
 // missingValues returns the files that are gone: those that the state or a later entry needs, and those with only garbage.
@@ -51,11 +59,12 @@ func (h *Host) missingValues(l *groupLog, applied uint64) (lost, garbage []value
 			garbage = append(garbage, id)
 		}
 	}
-	err = l.eachRef(applied+1, func(_ uint64, ref valuefiles.Ref) {
-		if id := (valuefiles.File{Group: uint32(l.group), Number: ref.Number}); !h.values.Has(id) && !slices.Contains(lost, id) {
+	logged, err := h.log.valuesOf(l.group, applied+1, l.last+1)
+	for _, v := range logged {
+		if id := (valuefiles.File{Group: uint32(l.group), Number: v.Number}); !h.values.Has(id) && !slices.Contains(lost, id) {
 			lost = append(lost, id)
 		}
-	})
+	}
 	return lost, garbage, err
 }
 
@@ -77,12 +86,18 @@ func (l *groupLog) claimStored() error {
 		return nil
 	}
 	lastIndex, bytes := make(map[uint64]uint64), l.sizes.total
-	err := l.eachRef(0, func(index uint64, ref valuefiles.Ref) { lastIndex[ref.Number], bytes = index, bytes+int64(ref.Size) })
+	logged, err := l.store.valuesOf(l.group, l.first, l.last+1)
+	if err != nil {
+		return err
+	}
+	for _, v := range logged {
+		lastIndex[v.Number], bytes = v.index, bytes+int64(v.Size)
+	}
 	if l.store.values.ResetClaims(uint32(l.group), lastIndex); l.first > 0 {
 		l.sizes = logSizes{}
 		l.sizes.restore(l.first, l.last, bytes)
 	}
-	return err
+	return nil
 }
 
 // dropForeignValues deletes the values of groups that have no replica here. A crash may have interrupted their removal.

@@ -91,6 +91,7 @@ func (s *valueSweeper) sweep(ctx context.Context, kind sweepKind) (failed error)
 			}
 			continue
 		}
+		h.cfg.Logger.Debug("emptied a file of values", "file", h.values.Path(c.File), "moved", live)
 		if emptied, moved = append(emptied, c.File), moved+live; moved >= sweepStepBytes {
 			failed, emptied, moved = errors.Join(failed, s.delete(emptied)), nil, 0
 		}

@@ -321,6 +321,49 @@ func TestDamagedValue(t *testing.T) {
 	})
 }
 
+// After a power cut, only the log refers to the newest values. A recovery must know of their damage all the same, because
+// people then destroy the other copies.
+func TestDamagedValueOfTheLog(t *testing.T) {
+	for _, lost := range []bool{false, true} {
+		withLeaderOfThree(t, withValueFiles, func(t *testing.T, leads, follows *testNode) {
+			leads.c.putLarge(0, 1)
+			follows.awaitLarge(0, 1)
+			follows.crash(0)
+			path := follows.filesWith(large(0))[0]
+			if !lost {
+				follows.flipAt(path, 50)
+			} else if err := follows.disk.Remove(path); err != nil {
+				t.Fatal(err)
+			}
+			s, err := OpenStopped(StoppedConfig{Self: follows.id, Dir: "data", FS: follows.disk})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r := s.Replicas()[0]; s.Close() != nil || !slices.Equal(r.DamagedFiles, []string{path}) || (r.Damage != "") != lost {
+				t.Errorf("file lost: %v; the stopped node names %v, and the damage %q", lost, r.DamagedFiles, r.Damage)
+			}
+			follows.open()
+			if err := follows.tryStart(1); errors.Is(err, ErrDamaged) != lost {
+				t.Errorf("file lost: %v; start: %v", lost, err)
+			}
+		})
+	}
+}
+
+// A follower that lags needs a value as long as the log has its entry.
+func TestScrubReadsDeletedValuesOfTheLog(t *testing.T) {
+	withLeaderOfThree(t, withValueFiles, func(t *testing.T, leads, _ *testNode) {
+		leads.c.putLarge(0, 1)
+		leads.c.deleteKeys(0)
+		path := leads.filesWith(large(0))[0]
+		leads.flipAt(path, 50)
+		if err := leads.host.Scrub(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		leads.wantDamaged(false, path)
+	})
+}
+
 func TestReplicaWithoutItsValuesIsReplaced(t *testing.T) {
 	withLeaderOfThree(t, withValueFiles, func(t *testing.T, leads, follows *testNode) {
 		leads.c.putLarge(0, 15)
