@@ -24,11 +24,7 @@ func (ep *episodes) stage(j *job) {
 
 // dropStaged drops what a job has staged, once the log has taken what it needs.
 func (ep *episodes) dropStaged(j *job) {
-	if e := ep.newestEntry(); e != nil {
-		e.after = append(e.after, j.staged...)
-		return
-	}
 	for _, drop := range j.staged {
-		drop()
+		ep.whenCommitted(drop)
 	}
 }
