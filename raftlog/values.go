@@ -250,7 +250,7 @@ func (l *Leadership) Stage(ctx context.Context, head []byte, rests [][]byte) (dr
 	if began {
 		<-done
 	}
-	drop = func() {
+	release := func() {
 		w.mu.Lock()
 		for hash, s := range mine {
 			if w.staged[hash] == s {
@@ -260,10 +260,10 @@ func (l *Leadership) Stage(ctx context.Context, head []byte, rests [][]byte) (dr
 		w.mu.Unlock()
 		held.release()
 	}
-	stop := context.AfterFunc(ctx, drop)
+	stop := context.AfterFunc(ctx, release)
 	return func() {
 		if stop() {
-			drop()
+			release()
 		}
 	}
 }

@@ -222,10 +222,12 @@ func TestOrphansAreCollected(t *testing.T) {
 		_, l := leads.c.leader(1)
 		ctx, cancel := context.WithCancel(t.Context())
 		l.Stage(ctx, nil, [][]byte{[]byte(large(0))})
+		drop := l.Stage(t.Context(), nil, [][]byte{[]byte(large(1))}) // into the same file
 		if len(leads.filesWith(large(0))) == 0 {
 			t.Fatal("the value was not written")
 		}
 		cancel()
+		drop()
 		follows.restart(100)
 		for _, n := range leads.c.nodes {
 			leads.c.eventually("the orphan is gone", func() bool { return len(n.filesWith(large(0))) == 0 })
