@@ -79,6 +79,8 @@ type piece struct {
 	Last     bool                   `msgpack:",omitempty"`
 	// Omitted has the index of an event, counted over all of Pages, and its [history.Event].Omitted, by turns.
 	Omitted []int32 `msgpack:",omitempty"`
+	// Head is a part of a page that is too long for a message. It belongs before the first page of a later piece.
+	Head []byte `msgpack:",omitempty"`
 }
 
 // Answer answers a [Request].

@@ -79,6 +79,7 @@ type receiver struct {
 
 	received int
 	complete bool
+	head     []byte // of the next page
 	kept     []history.KeptDecision
 }
 
@@ -92,6 +93,9 @@ func (r *receiver) pages(_ context.Context, fn func([]history.Event) error) erro
 		r.received, r.complete, r.kept = r.received+1, p.Last, append(r.kept, p.Kept...)
 		omitted, index := p.Omitted, int32(0)
 		for _, page := range p.Pages {
+			if r.head != nil {
+				page, r.head = append(r.head, page...), nil
+			}
 			events, err := history.DecodeEvents(page)
 			if err != nil {
 				return fmt.Errorf("decode history: %w", err)
@@ -106,6 +110,7 @@ func (r *receiver) pages(_ context.Context, fn func([]history.Event) error) erro
 				return err
 			}
 		}
+		r.head = append(r.head, p.Head...)
 	}
 	return nil
 }

@@ -11,6 +11,9 @@ import (
 const (
 	// pieceBytes is the size at which a piece is sent. Its last page or decision may make it larger.
 	pieceBytes = 1 << 20
+	// maxPageBytes is the most of a page that one piece has. Pages are longer only with a payload that hosts of release
+	// 0.6 never get.
+	maxPageBytes = 60 << 20
 	// keptBytes is what a kept decision counts besides its input.
 	keptBytes = 256
 )
@@ -64,13 +67,19 @@ func askWithPast(ctx context.Context, call Call, method string, r *Request, past
 func (s *sender) read(past *contract.EpisodeRequest) error {
 	if past.Episodes > 0 {
 		err := past.Pages(s.ctx, func(page []history.Event) error {
+			b := history.EncodeEvents(page)
+			for ; len(b) > maxPageBytes; b = b[maxPageBytes/2:] {
+				s.next.Head = b[:maxPageBytes/2]
+				if err := s.flush(); err != nil {
+					return err
+				}
+			}
 			for _, e := range page {
 				if e.Omitted > 0 {
 					s.next.Omitted = append(s.next.Omitted, s.events, e.Omitted)
 				}
 				s.events++
 			}
-			b := history.EncodeEvents(page)
 			s.next.Pages = append(s.next.Pages, b)
 			return s.added(len(b))
 		})
