@@ -55,7 +55,7 @@ func newEntityCode[State any](r *Registry, name string) *EntityCode {
 			s, err := DecodePayload[State](r.codec, what, p)
 			return &s, err
 		},
-		encode: func(s any) (history.Payload, error) { return EncodePayload(r.codec, what, *s.(*State)) },
+		encode: func(s any) (history.Payload, error) { return encodeState(r.codec, what, *s.(*State)) },
 		plan:   copyingPlan[State](r.codec), recent: new(recentStates),
 	}
 }
@@ -185,10 +185,13 @@ func (r *EntityRun) try(e *EntityContext, input history.Payload) (result history
 	defer func() {
 		if !happened {
 			e.state, e.deleted, e.encoded, e.sent, e.sentBytes = before.state, before.deleted, before.encoded, before.sent, before.sentBytes
-			r.value = nil
+			e.largestSent, r.value = before.largestSent, nil
 		}
 	}()
-	if result, err = r.call(e, input); err != nil {
+	if result, err = r.call(e, input); err == nil && len(result)+e.sentBytes > maxOutputBytes {
+		err = fmt.Errorf("%w: the operation would send and return %d bytes; at most %d are allowed together", ErrTooLarge, len(result)+e.sentBytes, maxOutputBytes)
+	}
+	if err != nil {
 		r.noteOutage(err)
 		if e.unfit != 0 {
 			e.why = codecs.ReasonOf(searchable(err))
@@ -324,6 +327,8 @@ type EntityContext struct {
 	// sent has what the operation sends. The IDs continue those of the run.
 	sent      []history.Event
 	sentBytes int
+	// largestSent is the part of sentBytes that the largest message has.
+	largestSent int
 }
 
 // ID returns the ID of the entity, "@name@key".
@@ -410,8 +415,11 @@ func (e *EntityContext) Log() *slog.Logger {
 
 // Limits for what one operation sends.
 const (
-	maxSent      = 10_000
-	maxSentBytes = history.MaxPayloadBytes
+	maxSent = 10_000
+	// maxSentBytes does not count the largest message.
+	maxSentBytes = 16 << 20
+	// maxOutputBytes counts all messages and the result. With the state, they must fit into the answer of a worker.
+	maxOutputBytes = 40 << 20
 )
 
 var errOperationOver = errors.New("the operation has ended")
@@ -459,18 +467,19 @@ func (e *EntityContext) startDetached(child *history.SubOrchestrationInstanceCre
 // trace.
 func (e *EntityContext) send(body history.Body, size int) error {
 	size += e.trace.Bytes()
+	largest := max(e.largestSent, size)
 	switch {
 	case e.over:
 		return errOperationOver
 	case len(e.sent) == maxSent:
 		return fmt.Errorf("%w: the operation has sent %d signals, events and starts; that is the maximum", ErrTooLarge, maxSent)
-	case e.sentBytes+size > maxSentBytes:
-		return fmt.Errorf("%w: the operation would send %d bytes in total; at most %d are allowed", ErrTooLarge, e.sentBytes+size, maxSentBytes)
+	case e.sentBytes+size-largest > maxSentBytes:
+		return fmt.Errorf("%w: the operation would send %d bytes besides its largest message; at most %d are allowed", ErrTooLarge, e.sentBytes+size-largest, maxSentBytes)
 	}
 	if t := history.TraceOf(body); t != nil {
 		*t = e.trace
 	}
-	e.sentBytes += size
+	e.sentBytes, e.largestSent = e.sentBytes+size, largest
 	e.sent = append(e.sent, history.Event{ID: e.info.NextID + int32(len(e.sent)), Time: e.info.Now, Body: body})
 	return nil
 }

@@ -43,7 +43,7 @@ func (c *EntityCode) copy(value any) any {
 	if c.plan == nil {
 		return nil
 	}
-	return c.plan.Copy(value, history.MaxPayloadBytes-envelope.Overhead)
+	return c.plan.Copy(value, history.MaxStateBytes-envelope.Overhead)
 }
 
 // payload returns the encoding of a state; nil if it does not exist.

@@ -36,7 +36,8 @@ func isMirrored(f *history.Failure) bool { return bytes.Equal(f.Extra, mirrored)
 // encodeCoded sets the data of f to the value of err. what names it in errors. wrapped are the
 // errors with which f.Inner begins.
 func encodeCoded(c Codec, what string, f *history.Failure, err error, wrapped []error) (problem error) {
-	c = codecs.Unseen(c)
+	s := codecs.Unseen(c)
+	s.Limit, c = history.MaxFailureDataBytes, s
 	f.Data, problem = EncodePayload(c, what, err)
 	t := reflect.TypeOf(err)
 	mirror := mirrorOf(t)

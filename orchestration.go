@@ -98,7 +98,7 @@ func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	h.Rules().BeginEdition(r.edition)
 	started := h.Started()
 	root := newScope(nil, nil)
-	codec := &codecs.Scope{Codec: decryptingOnce(r.codec), Execution: h, Custom: isCustom(r.codec)}
+	codec := &codecs.Scope{Codec: decryptingOnce(r.codec), Execution: h, Custom: isCustom(r.codec), Limit: h.Rules().PayloadLimit()}
 	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root, main: branch{home: root, scope: root}}, scope: root}
 	root.opener = &o.main
 	if envelope.Encrypts(r.codec) {
@@ -144,7 +144,7 @@ func (o *Orchestration) Now() time.Time { return o.h.ReadClock() }
 //
 // The value stays after the orchestration has ended, but not after it continues as new.
 func (o *Orchestration) SetCustomStatus(v any) error {
-	p, err := EncodePayload(o.codec, customStatus, v)
+	p, err := encodeState(o.codec, customStatus, v)
 	if err != nil {
 		return err
 	}

@@ -3,8 +3,6 @@ package reprise
 import (
 	"fmt"
 	"reflect"
-
-	"github.com/reprise-run/reprise/history"
 )
 
 // StartAndSend sends an event to the open run that has the ID of [ChildID]. If there is none, it starts a detached one
@@ -37,9 +35,9 @@ func (d orchestrator) startAndSend(o *Orchestration, in any, e event, data any, 
 	if err != nil {
 		return err
 	}
-	switch size := len(child.Input) + len(sent.Input); {
-	case size > history.MaxPayloadBytes:
-		err = fmt.Errorf("%w: input and data have %d bytes; at most %d are allowed together", ErrTooLarge, size, history.MaxPayloadBytes)
+	switch size, limit := len(child.Input)+len(sent.Input), o.h.Rules().PayloadLimit(); {
+	case size > limit:
+		err = fmt.Errorf("%w: input and data have %d bytes; at most %d are allowed together", ErrTooLarge, size, limit)
 	case o.maySend() != nil:
 		err = o.maySend()
 	}

@@ -95,7 +95,7 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 	}
 	dial := append([]grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(decryptUnary, explainUnary), grpc.WithChainStreamInterceptor(decryptStream, explainStream),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswerBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		// With windows that grow, gRPC sends a ping after almost every answer, to measure the link.
 		grpc.WithStaticStreamWindowSize(4 << 20),
 		grpc.WithStaticConnWindowSize(16 << 20),
@@ -120,8 +120,11 @@ func connectParams(longest time.Duration) grpc.DialOption {
 	})
 }
 
-// maxMessageBytes is the largest message that nodes send and receive.
-const maxMessageBytes = 64 << 20
+// The largest messages that nodes receive and send.
+const (
+	maxMessageBytes = 64 << 20
+	maxAnswerBytes  = 96 << 20
+)
 
 // TaskHubName returns the task hub in which the client works.
 func (c *Client) TaskHubName() history.TaskHub { return c.config.hub }

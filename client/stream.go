@@ -198,8 +198,8 @@ func (s *streamer) read(stream *callStream, rpc reprisev1.CallService_StreamCall
 				a.Body = append(before, a.Body...)
 			}
 			switch {
-			case len(a.Body) > maxMessageBytes || len(pieces) > wire.MaxStreamedCalls:
-				return fmt.Errorf("the node sent more than %d answers at a time, or one of more than %d bytes", wire.MaxStreamedCalls, maxMessageBytes)
+			case len(a.Body) > maxAnswerBytes || len(pieces) > wire.MaxStreamedCalls:
+				return fmt.Errorf("the node sent more than %d answers at a time, or one of more than %d bytes", wire.MaxStreamedCalls, maxAnswerBytes)
 			case a.More:
 				pieces[a.Id] = a.Body
 				if !continued {

@@ -70,6 +70,15 @@ func (ru *Rules) NeedsWholeValues() bool {
 	return ru.x.handle.MayDecide() && (ru.wholeValues || !ru.x.replay.active && ru.level >= wholeValuesLevel)
 }
 
+// PayloadLimit returns the size of the largest payload that the code may make. The error for a larger one is not
+// recorded, so the limit of an execution never changes. The record of whole values says at which level it has begun.
+func (ru *Rules) PayloadLimit() int {
+	if ru.wholeValues {
+		return history.MaxPayloadBytes
+	}
+	return history.OldPayloadBytes
+}
+
 // HasOldRules reports whether the execution has recorded no rules.
 func (ru *Rules) HasOldRules() bool { return ru.hasOldRules() }
 

@@ -9,7 +9,8 @@ const (
 	// MaxFailureTextBytes bounds the texts of a failure and of all that it wraps, together.
 	// Most errors repeat the text of the error that they wrap.
 	MaxFailureTextBytes = 64 << 10
-	// The data, likewise together, are bounded by MaxPayloadBytes.
+	// MaxFailureDataBytes bounds their data, likewise together.
+	MaxFailureDataBytes = 16 << 20
 )
 
 // failureNodeBytes is about how much a failure takes besides its texts and its data.
@@ -26,7 +27,7 @@ func (f *Failure) Bounded() *Failure {
 	if f == nil {
 		return nil
 	}
-	return failureRoom{text: MaxFailureTextBytes, data: MaxPayloadBytes}.bound(f)
+	return failureRoom{text: MaxFailureTextBytes, data: MaxFailureDataBytes}.bound(f)
 }
 
 // Bytes returns about how many bytes a failure takes. It returns 0 for nil.

@@ -47,15 +47,15 @@ func TestBoundedFailure(t *testing.T) {
 		"deep":        {chain(10_000, history.Failure{Message: "m", Code: "mine"}), 33, 0, "mine"},
 		"long, deep":  {chain(1000, history.Failure{Message: long, Code: "mine"}), 30, 0, "mine"},
 		"wide":        {wide(wide(wide(wide(&history.Failure{Message: "m"})))), 5, history.MaxFailureTextBytes / 64, ""},
-		"much data":   {wide(&history.Failure{Data: make(history.Payload, history.MaxPayloadBytes/2)}), 2, 33, ""},
-		"large data":  {&history.Failure{Data: make(history.Payload, history.MaxPayloadBytes+1)}, 1, 0, ""},
+		"much data":   {wide(&history.Failure{Data: make(history.Payload, history.MaxFailureDataBytes/2)}), 2, 33, ""},
+		"large data":  {&history.Failure{Data: make(history.Payload, history.MaxFailureDataBytes+1)}, 1, 0, ""},
 	} {
 		got := c.f.Bounded()
 		depth, nodes := shape(got)
 		if most := max(c.nodes, c.depth); depth > c.depth || depth < c.depth/2 || nodes > most {
 			t.Errorf("%s: %d deep, %d nodes; want %d, and %d at most", name, depth, nodes, c.depth, most)
 		}
-		if got.Code != c.code || !utf8.ValidString(got.Message) || got.Bytes() > history.MaxFailureTextBytes+history.MaxPayloadBytes {
+		if got.Code != c.code || !utf8.ValidString(got.Message) || got.Bytes() > history.MaxFailureTextBytes+history.MaxFailureDataBytes {
 			t.Errorf("%s: code %q, %d bytes", name, got.Code, got.Bytes())
 		}
 	}

@@ -7,9 +7,19 @@ import "reflect"
 // empty one.
 type Payload []byte
 
-// MaxPayloadBytes is the largest payload that is accepted: input, output, custom
-// status.
-const MaxPayloadBytes = 16 << 20
+// MaxPayloadBytes is the largest input, result or message that is accepted.
+const MaxPayloadBytes = 32 << 20
+
+// MaxStateBytes is the largest custom status, and the largest state of an entity. Each turn has these besides its
+// other payloads.
+const MaxStateBytes = 16 << 20
+
+// OldPayloadBytes is the largest payload below the format level [LargePayloadsLevel]. It stays the limit where stored
+// histories depend on it: for what an execution sends that has begun there, or that is written in another language.
+const OldPayloadBytes = 16 << 20
+
+// LargePayloadsLevel is the format level from which all nodes take payloads of [MaxPayloadBytes].
+const LargePayloadsLevel = 8
 
 // PayloadBytes returns how many bytes the payloads of events have, omitted ones included.
 func PayloadBytes(events []Event) int {

@@ -143,7 +143,7 @@ func Signal[State, In, Out any](ctx context.Context, b *Outbox, tx Tx, e reprise
 // Add writes a prepared request, which may be for any task hub, in the transaction.
 //
 // A pool, even a wrapped one such as sqlx.DB, is refused as tx, because no rollback could undo the row. So is a
-// *[sql.Conn] without a transaction. A [TxFunc] is not checked. A payload above 16 MiB fails at once.
+// *[sql.Conn] without a transaction. A [TxFunc] is not checked. A payload above 32 MiB fails at once.
 //
 // To deduplicate a message by an ID of your own, such as that of a webhook, prepare it with a client from
 // [client.Client.WithMessageID].

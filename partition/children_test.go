@@ -16,7 +16,7 @@ func TestTerminationOfMany(t *testing.T) {
 	for _, c := range []struct {
 		children, reason int
 		told             bool
-	}{{10_000, 100, true}, {10_000, 16 << 10, false}, {60, history.MaxPayloadBytes, true}, {400, history.MaxPayloadBytes, false}} {
+	}{{10_000, 100, true}, {10_000, 16 << 10, false}, {60, history.MaxFailureDataBytes, true}, {400, history.MaxFailureDataBytes, false}} {
 		s := newMapStore()
 		started := &history.ExecutionStarted{Name: "n", ExecutionID: "x1"}
 		r := NewRecord(started, at(0))

@@ -133,7 +133,7 @@ func TestContinueBeforeOlderNumbers(t *testing.T) {
 // large ones. The entry must stay small.
 func TestContinueCarriesMuch(t *testing.T) {
 	dose.FullOnly(t, "stores many megabytes of events")
-	for _, c := range []struct{ many, size int }{{1, history.MaxPayloadBytes}, {20, history.MaxPayloadBytes}, {10_000, 5 << 10}, {10_000, 100}} {
+	for _, c := range []struct{ many, size int }{{1, history.MaxPayloadBytes}, {10, history.MaxPayloadBytes}, {10_000, 5 << 10}, {10_000, 100}} {
 		s := newMapStore()
 		r := NewRecord(&history.ExecutionStarted{Name: "n", ExecutionID: "x1"}, at(0))
 		if err := StoreMessages(s, anAddress, r, []*InboxMessage{{Event: event(&history.ExecutionStarted{Name: "n", ExecutionID: "x1"})}}); err != nil {

@@ -38,7 +38,7 @@ const (
 	// minSamples is how many inputs without a lease are held for each doubling of their age.
 	minSamples = 4
 	// writerCacheBytes bounds the bases that a turn has in memory.
-	writerCacheBytes = 2 * history.MaxPayloadBytes
+	writerCacheBytes = history.MaxPayloadBytes
 
 	// To read a difference, one must read the chain of its bases. That costs their bytes, and chainRowBytes for each
 	// row. A payload is stored whole if its chain would cost more than chainFactor times its size, plus chainSlackBytes.

@@ -10,7 +10,7 @@ import (
 // A worker's call with too large an input fails by itself. A rewind must see that without reading the input: it goes
 // back to before the call, and keeps the results that have arrived since.
 func TestRewindOfACallThatWasTooLarge(t *testing.T) {
-	huge, result := make(history.Payload, history.MaxPayloadBytes+1), bytes.Repeat([]byte("r"), largePayloadBytes)
+	huge, result := make(history.Payload, history.OldPayloadBytes+1), bytes.Repeat([]byte("r"), largePayloadBytes)
 	for name, refused := range map[string]history.Body{
 		"activity": call(huge),
 		"child":    &history.SubOrchestrationInstanceCreated{Name: "child", Instance: "c", Input: huge},

@@ -14,8 +14,8 @@ import (
 )
 
 // maxQueuedProposals bounds the proposals that Raft has not taken yet. A leader has only
-// a few under way. If it reaches the bound, its leadership ends.
-const maxQueuedProposals = 256
+// a few under way, or up to about 200 for the largest turn. If it reaches the bound, its leadership ends.
+const maxQueuedProposals = 512
 
 var errTooManyProposals = errors.New("too many proposals are waiting for the log")
 

@@ -72,7 +72,7 @@ x-shared:
     "400": {description: An argument is wrong., content: *problem}
     "401": {description: The caller is not known., content: *problem}
     "403": {description: The caller lacks the role., content: *problem}
-    "413": {description: The body has more than 16 MiB., content: *problem}
+    "413": {description: The body has more than 32 MiB., content: *problem}
     "429":
       description: The cluster is overloaded, or a limit is reached. A start, an event or a signal has had no effect.
       headers:

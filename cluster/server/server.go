@@ -25,8 +25,11 @@ import (
 	"github.com/reprise-run/reprise/internal/oidc"
 )
 
-// MaxMessageBytes is the size limit for a message. The limit for a payload is lower.
+// MaxMessageBytes is the size limit for a message that a node receives. The limit for a payload is lower.
 const MaxMessageBytes = 64 << 20
+
+// maxSentBytes is the same for one that it sends. A status has an input, an output and a custom status.
+const maxSentBytes = 96 << 20
 
 // handshakeTimeout is how long a new connection may take for the handshakes of TLS and HTTP/2, and the proof
 // of the cluster between them.
@@ -105,7 +108,7 @@ func NewFor(b Backend, c Config) *Server {
 	options := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(MaxMessageBytes),
 		grpc.ForceServerCodecV2(s.codec),
-		grpc.MaxSendMsgSize(MaxMessageBytes),
+		grpc.MaxSendMsgSize(maxSentBytes),
 		// These do not grow, so that requests which nobody reads take little memory. A large request
 		// gets more when the node reads it.
 		grpc.StaticStreamWindowSize(windowBytes),

@@ -30,6 +30,9 @@ type Scope struct {
 	// Outage is set at a transient error, even if the caller ignores that.
 	Outage **Error
 
+	// Limit is the size of the largest payload that the caller may make; 0: [history.MaxPayloadBytes].
+	Limit int
+
 	// Execution is the orchestrator that calls.
 	Execution Execution
 	// Custom is true for a codec that may depend on more than the program: each one but JSON.

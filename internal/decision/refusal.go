@@ -50,10 +50,10 @@ func refusal(e history.Event) *history.Failure {
 	switch {
 	case err != nil:
 		return Invalid(fmt.Errorf("%s: %w", what, err))
-	case history.PayloadBytes([]history.Event{e}) > history.MaxPayloadBytes:
+	case history.PayloadBytes([]history.Event{e}) > history.OldPayloadBytes:
 		return &history.Failure{
 			Type: history.FailureTooLarge, NonRetriable: true,
-			Message: fmt.Sprintf("%s: the input has more than %d bytes; pass a reference to the data", what, history.MaxPayloadBytes),
+			Message: fmt.Sprintf("%s: the input has more than %d bytes; pass a reference to the data", what, history.OldPayloadBytes),
 		}
 	}
 	return nil

@@ -8,10 +8,10 @@ import (
 
 // The leader refuses a turn that is too large, and the engine pauses just before. So they must count alike.
 const (
-	// TurnBytes limits all payloads that one turn decides.
-	TurnBytes = 2 * history.MaxPayloadBytes
+	// TurnBytes limits all payloads that one turn decides. The leader allows more if one of them is very large.
+	TurnBytes = 32 << 20
 	// TurnSentBytes limits the sum of their [SentBytes].
-	TurnSentBytes = 8<<20 + history.MaxPayloadBytes
+	TurnSentBytes = 24 << 20
 	// RowBytes is the longest row that a log entry has whole.
 	RowBytes = 256 << 10
 	// PieceBytes is what it has of a longer one.

@@ -74,7 +74,7 @@ func (k *key) sealTexts(f *history.Failure) {
 		return
 	}
 	data := f.Data
-	if len(data) > history.MaxPayloadBytes-2*history.MaxFailureTextBytes { // the texts need the room
+	if len(data) > history.MaxFailureDataBytes-2*history.MaxFailureTextBytes { // the texts need the room
 		data = nil
 	}
 	var plain []byte

@@ -7,7 +7,7 @@ const (
 	Unlimited = 1 << 53
 	// maxGuessedStores bounds the stores of an embedded node for which nobody has set a limit.
 	maxGuessedStores = 256 << 20
-	// minFromWorkers has room for two of the largest payloads, so that one slow worker holds up no other.
+	// minFromWorkers has room for two payloads of 16 MiB, so that one slow worker holds up no other.
 	minFromWorkers = 33 << 20
 )
 
@@ -44,7 +44,7 @@ type Budget struct {
 	// Calls counts the calls of clients with their small requests. Requests counts large requests while they are
 	// handled, and Waits those of calls that wait for an instance.
 	Calls, Requests, Waits *Pool
-	// Reads counts the largest payload for each read that may find one. Answers counts large answers until they are sent.
+	// Reads counts the longest row for each read that may find a payload. Answers counts large answers until they are sent.
 	Reads, Answers *Pool
 	// ToWorkers counts what waits to be sent to Go workers. FromWorkers counts their large messages while they are read,
 	// and large results until they are recorded. Attempts has those, too, but cannot make a worker wait.

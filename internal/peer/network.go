@@ -92,8 +92,9 @@ type LossReporter interface {
 
 // Limits of a [Network].
 const (
-	// MaxMessageBytes is the largest size of a request or an answer.
-	MaxMessageBytes = 64 << 20
+	// MaxMessageBytes is the largest size of a request or an answer. One turn of a history must fit, with the
+	// payloads that it got and decided.
+	MaxMessageBytes = 96 << 20
 	// maxQueuedBytes and maxQueuedMessages bound the queue of each class to each node. More
 	// requests fail with ErrBusy. An empty queue accepts any message.
 	maxQueuedBytes    = 64 << 20

@@ -31,5 +31,8 @@ func CanReadAll(release string) bool {
 // CanRead reports whether the Go workers of a release can replay an event.
 func CanRead(release string, e history.Event) bool {
 	p, isPatch := e.Body.(*history.PatchApplied)
-	return !isPatch || CanReadAll(release) || e.Seed().IsZero() && patches.Table[patches.NameOf(p.Patch)].Level <= levelOfRelease[release]
+	if !isPatch {
+		return len(history.PayloadOf(e.Body))+int(e.Omitted) <= history.OldPayloadBytes || CanReadAll(release)
+	}
+	return CanReadAll(release) || e.Seed().IsZero() && patches.Table[patches.NameOf(p.Patch)].Level <= levelOfRelease[release]
 }

@@ -14,3 +14,10 @@ func TestOldWorkersReadNoRunWithDerivedKeys(t *testing.T) {
 		t.Error("only the record that the seed is taken must keep an old worker away")
 	}
 }
+
+func TestOldWorkerReadsNoPayloadAboveItsLimit(t *testing.T) {
+	sent := func(size int32) history.Event { return history.Event{Body: &history.TaskScheduled{}, Omitted: size} }
+	if large := sent(history.OldPayloadBytes + 1); !CanRead("0.6", sent(history.OldPayloadBytes)) || CanRead("0.6", large) || !CanRead("0.7", large) {
+		t.Error("release 0.6 must read payloads of up to 16 MiB, and later ones all")
+	}
+}

@@ -263,7 +263,7 @@ func (l Limits) withDefaults() Limits {
 	number(&l.Instances, 16384)
 	number(&l.Runnable, 8192)
 	number(&l.Events, 10_000)
-	number(&l.EventBytes, history.MaxPayloadBytes)
+	number(&l.EventBytes, 16<<20)
 	number(&l.UntakenBytes, 64<<20)
 	number(&l.FullEvents, 10*l.Events)
 	number(&l.FullBytes, 10*l.EventBytes)
@@ -283,6 +283,14 @@ func (l Limits) withDefaults() Limits {
 		l.OperationWait = 10 * time.Minute
 	}
 	return l
+}
+
+// payloadLimit returns the size of the largest payload that all nodes take.
+func (c *Config) payloadLimit() int {
+	if c.formatLevel() < history.LargePayloadsLevel {
+		return history.OldPayloadBytes
+	}
+	return history.MaxPayloadBytes
 }
 
 // formatLevel is [Config].FormatLevel with its default.

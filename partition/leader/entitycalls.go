@@ -13,7 +13,7 @@ import (
 // The leader remembers its reply as that of an update: the same request again gets the same reply. If ctx is done
 // first, the operation still runs. Errors: [api.ErrFull], and those of all requests.
 func (l *Leader) Call(ctx context.Context, req api.CallRequest) (history.OperationResult, error) {
-	if err := validateOperation(req.Entity, req.Identity, req.Operation, req.Input); err != nil {
+	if err := l.loop.cfg.validateOperation(req.Entity, req.Identity, req.Operation, req.Input); err != nil {
 		return history.OperationResult{}, err
 	}
 	if err := validateText(req.Identity.ID); err != nil || req.Identity.ID == "" {

@@ -79,7 +79,7 @@ func (es *entities) finishRun(in *loadedInstance, j *job) error {
 		j.err = partition.ValidateBatch(in.record, len(j.messages), j.batch)
 	}
 	if j.err == nil {
-		text := whyBatchTooLarge(in.addr, in.record, j.batch)
+		text := whyBatchTooLarge(in.addr, in.record, j.batch, es.cfg.payloadLimit())
 		if text != "" && len(j.batch.Results) > 1 {
 			in.entity.putBack(in.record, j.messages)
 			es.episodes.retryWithHalf(in, len(j.batch.Results))
@@ -161,19 +161,19 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 }
 
 // whyBatchTooLarge says why the results of a run do not fit into a log entry; empty if they do.
-func whyBatchTooLarge(a partition.Address, r *partition.Record, b history.Batch) string {
-	if len(b.State) > history.MaxPayloadBytes {
-		return fmt.Sprintf("the entity has a state of %d bytes; at most %d are allowed", len(b.State), history.MaxPayloadBytes)
+func whyBatchTooLarge(a partition.Address, r *partition.Record, b history.Batch, limit int) string {
+	if len(b.State) > history.MaxStateBytes {
+		return fmt.Sprintf("the entity has a state of %d bytes; at most %d are allowed", len(b.State), history.MaxStateBytes)
 	}
 	results := 0
 	for _, result := range b.Results {
 		results += len(result.Result) + result.Failure.Bytes()
-		if len(result.Result) > history.MaxPayloadBytes {
-			return fmt.Sprintf("an operation returned %d bytes; at most %d are allowed", len(result.Result), history.MaxPayloadBytes)
+		if len(result.Result) > limit {
+			return fmt.Sprintf("an operation returned %d bytes; at most %d are allowed", len(result.Result), limit)
 		}
 	}
-	if results > inlineBytes+history.MaxPayloadBytes {
-		return fmt.Sprintf("the operations of one run returned %d bytes; at most %d are allowed", results, inlineBytes+history.MaxPayloadBytes)
+	if results > messageBytes+limit {
+		return fmt.Sprintf("the operations of one run returned %d bytes; at most %d are allowed", results, messageBytes+limit)
 	}
-	return whyTooLarge(a, r, history.Episode{Decided: b.Decided})
+	return whyTooLarge(a, r, history.Episode{Decided: b.Decided}, limit)
 }

@@ -431,7 +431,7 @@ func (ep *episodes) finish(in *loadedInstance, j *job) error {
 		return ep.handleFailure(in, j)
 	}
 	shortenRefusals(j.episode.Unrecorded)
-	return ep.record(in, j, whyTooLarge(in.addr, in.record, j.episode))
+	return ep.record(in, j, whyTooLarge(in.addr, in.record, j.episode, ep.cfg.payloadLimit()))
 }
 
 // unsentError says that an episode in another process has decided too much to be sent, or recorded.

@@ -14,7 +14,7 @@ type outputs struct {
 }
 
 // guessedOutput is expected of code that has not returned yet.
-const guessedOutput = history.MaxPayloadBytes / 2
+const guessedOutput = 8 << 20
 
 // note takes what a job has decided.
 func (o *outputs) note(j *job) {

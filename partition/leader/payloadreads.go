@@ -13,6 +13,9 @@ import (
 // largeRowBytes is the size above which a row that a caller reads counts in the node's memory.
 const largeRowBytes = 64 << 10
 
+// unmeteredBytes is what a read may get before the meter sees it: the longest row that is not split in pieces.
+const unmeteredBytes = history.MaxStateBytes
+
 var errNoRoomForAnswer = errors.New("the node has no memory for the answer")
 
 // readPayloads calls read, which may read large rows through the meter. Their sizes are not known before. So only
@@ -23,11 +26,11 @@ func (rd *readers) readPayloads(ctx context.Context, read func(*rowMeter) error)
 	m := &rowMeter{answers: budget.Answers}
 	defer func() { budget.Answers.Give(m.held) }()
 	for {
-		if err := budget.Reads.Take(ctx, history.MaxPayloadBytes); err != nil {
+		if err := budget.Reads.Take(ctx, unmeteredBytes); err != nil {
 			return err
 		}
 		err := read(m)
-		budget.Reads.Give(history.MaxPayloadBytes)
+		budget.Reads.Give(unmeteredBytes)
 		if m.needed <= m.held {
 			return err
 		}

@@ -541,7 +541,7 @@ func huge(*seen, string) []history.Body {
 }
 
 // serve runs an activity for each update, one after the other, and replies with the result. The
-// input "end" ends it, "next" continues as new, and "large" gets half of the largest payload at
+// input "end" ends it, "next" continues as new, and "large" gets 8 MiB at
 // once.
 func serve(s *seen, _ string) []history.Body {
 	var want []history.Body
@@ -562,7 +562,7 @@ func serve(s *seen, _ string) []history.Body {
 			}
 			return append(want, done("served"))
 		case "large":
-			reply(u, make(history.Payload, history.MaxPayloadBytes/2), nil)
+			reply(u, make(history.Payload, 8<<20), nil)
 			continue
 		}
 		want = append(want, &history.TaskScheduled{Name: "step", Input: u.Input})

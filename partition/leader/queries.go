@@ -26,7 +26,7 @@ const (
 // Errors: [api.ErrNotFound], [contract.ErrUnbound], [contract.ErrNoHandler], and those of all reads. If the code does
 // not fit the history, the error is an [contract.ErrNoHandler], too.
 func (l *Leader) Query(ctx context.Context, req api.QueryRequest) (api.QueryAnswer, error) {
-	if err := validateQuestion(req.Instance, req.Name, req.Input); err != nil {
+	if err := l.loop.cfg.validateQuestion(req.Instance, req.Name, req.Input); err != nil {
 		return api.QueryAnswer{}, err
 	}
 	if err := l.loop.readers.confirm(ctx); err != nil {

@@ -23,8 +23,8 @@ func (l *Leader) raise(ctx context.Context, req *raiseCommand, or *orStart) (a a
 	if err := cmp.Or(history.ValidateEventName(req.Name), history.ValidateMessageTags(req.Tags)); err != nil {
 		return a, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	if len(req.Data) > history.MaxPayloadBytes {
-		return a, fmt.Errorf("%w: event of %d bytes; at most %d are allowed", api.ErrTooLarge, len(req.Data), history.MaxPayloadBytes)
+	if err := l.loop.cfg.validatePayload("event", req.Data); err != nil {
+		return a, err
 	}
 	req.Trace = req.Trace.Clean()
 	return l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: req, orStart: or})

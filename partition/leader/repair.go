@@ -21,7 +21,7 @@ func (l *Leader) RetryNow(ctx context.Context, req api.RetryNowRequest) error {
 // Resolve ends a pending activity by hand. It returns when that is committed. Errors: [api.ErrNotFound],
 // [api.ErrStale] if the activity is not pending, and those of all requests.
 func (l *Leader) Resolve(ctx context.Context, req api.ResolveRequest) error {
-	if err := validateOutcome(req.Result, req.Failure); err != nil {
+	if err := l.loop.cfg.validateOutcome(req.Result, req.Failure); err != nil {
 		return err
 	}
 	return l.repair(ctx, req.Activity, req.Identity, (*resolveCommand)(&req))

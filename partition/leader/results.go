@@ -68,9 +68,9 @@ func (r *result) handle(l *loop) error {
 	if in.activitiesAreAwaited() {
 		l.gathering.workers.activityEnded(r.Ran, l.uptime)
 	}
-	if len(r.Result) > history.MaxPayloadBytes {
+	if limit := l.cfg.payloadLimit(); len(r.Result) > limit {
 		r.Failure = &history.Failure{Type: history.FailureTooLarge, NonRetriable: true,
-			Message: fmt.Sprintf("the activity returned %d bytes; at most %d are allowed", len(r.Result), history.MaxPayloadBytes)}
+			Message: fmt.Sprintf("the activity returned %d bytes; at most %d are allowed", len(r.Result), limit)}
 	}
 	if r.Pending {
 		return l.activities.expectCompletionByToken(a, r)

@@ -150,7 +150,7 @@ func (ep *episodes) finishExtra(in *loadedInstance, j *job) error {
 	}
 	_, lacksRoom := errors.AsType[*noRoomError](j.err)
 	fits := j.err == nil && !j.lostEnd
-	if fits && !in.record.IsClaiming() && whyTooLarge(in.addr, in.record, j.episode) == "" {
+	if fits && !in.record.IsClaiming() && whyTooLarge(in.addr, in.record, j.episode, ep.cfg.payloadLimit()) == "" {
 		return ep.record(in, j, "")
 	}
 	ep.cfg.Executor.Forget(j.request.Key)

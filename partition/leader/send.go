@@ -15,8 +15,11 @@ import (
 func (l *Leader) Send(ctx context.Context, req api.SendRequest) (a api.SendAnswer, err error) {
 	start := req.Start
 	start.Queue, start.Trace = cmp.Or(start.Queue, history.QueueOfTags(start.Tags)), start.Trace.Clean()
-	if err := validateStart(&start); err != nil {
+	if err := l.loop.cfg.validateStart(&start); err != nil {
 		return a, err
+	}
+	if size := len(start.Input) + len(req.Data); size > history.MaxPayloadBytes { // one turn gets both
+		return a, fmt.Errorf("%w: input and data have %d bytes; at most %d are allowed together", api.ErrTooLarge, size, history.MaxPayloadBytes)
 	}
 	digestInput(&start, &l.loop.cfg)
 	for status, action := range start.Reuse {

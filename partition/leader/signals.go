@@ -12,7 +12,7 @@ import (
 // Signal sends an operation to an entity. It returns when the operation is committed. Errors:
 // [api.ErrFull], and those of all requests. As in Durable Functions, the operation may have no name.
 func (l *Leader) Signal(ctx context.Context, req api.SignalRequest) error {
-	if err := validateOperation(req.Entity, req.Identity, cmp.Or(req.Operation, "unnamed"), req.Input); err != nil {
+	if err := l.loop.cfg.validateOperation(req.Entity, req.Identity, cmp.Or(req.Operation, "unnamed"), req.Input); err != nil {
 		return err
 	}
 	req.Trace = req.Trace.Clean()
@@ -21,17 +21,14 @@ func (l *Leader) Signal(ctx context.Context, req api.SignalRequest) error {
 }
 
 // validateOperation checks a signal or a call.
-func validateOperation(entity api.InstanceRef, id api.RequestIdentity, operation string, input history.Payload) error {
+func (c *Config) validateOperation(entity api.InstanceRef, id api.RequestIdentity, operation string, input history.Payload) error {
 	if err := validateEntity(entity, id); err != nil {
 		return err
 	}
 	if err := history.ValidateOperationName(operation); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	if len(input) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", api.ErrTooLarge, len(input), history.MaxPayloadBytes)
-	}
-	return nil
+	return c.validatePayload("input", input)
 }
 
 type signalCommand api.SignalRequest

@@ -15,7 +15,7 @@ func (l *Leader) Start(ctx context.Context, req api.StartRequest) (api.StartAnsw
 	if req.Queue == nil {
 		req.Queue = history.QueueOfTags(req.Tags)
 	}
-	if err := validateStart(&req); err != nil {
+	if err := l.loop.cfg.validateStart(&req); err != nil {
 		return api.StartAnswer{}, err
 	}
 	req.Trace = req.Trace.Clean()

@@ -109,7 +109,7 @@ func TestOpenWritersFitIntoOneEntry(t *testing.T) {
 func TestPublishedItemsCountInTheSizeOfATurn(t *testing.T) {
 	item := history.Published{Stream: "s", Value: make(history.Payload, history.MaxStreamItemBytes)}
 	for _, n := range []int{100, episodeBytes / history.MaxStreamItemBytes} {
-		why := whyTooLarge(partition.NewAddress(7, "default", "a"), &partition.Record{}, history.Episode{Published: slices.Repeat([]history.Published{item}, n)})
+		why := whyTooLarge(partition.NewAddress(7, "default", "a"), &partition.Record{}, history.Episode{Published: slices.Repeat([]history.Published{item}, n)}, history.MaxPayloadBytes)
 		if (why != "") != (n > 100) {
 			t.Errorf("%d items: %q", n, why)
 		}

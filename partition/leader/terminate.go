@@ -13,8 +13,8 @@ import (
 // Terminate ends an instance. It returns when the end is committed. With Recurse, it returns which run has ended. A
 // repeated request returns the same one, even if another start has replaced it since.
 func (l *Leader) Terminate(ctx context.Context, req api.TerminateRequest) (api.Run, error) {
-	if len(req.Reason) > history.MaxPayloadBytes {
-		return "", fmt.Errorf("%w: reason of %d bytes; at most %d are allowed", api.ErrTooLarge, len(req.Reason), history.MaxPayloadBytes)
+	if len(req.Reason) > history.MaxFailureDataBytes {
+		return "", fmt.Errorf("%w: reason of %d bytes; at most %d are allowed", api.ErrTooLarge, len(req.Reason), history.MaxFailureDataBytes)
 	}
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
 		return "", err

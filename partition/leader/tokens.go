@@ -18,7 +18,7 @@ func (l *Leader) CompleteByToken(ctx context.Context, req api.CompleteRequest) e
 	if err := validateTarget(ref, req.Identity); err != nil {
 		return err
 	}
-	if err := validateOutcome(req.Result, req.Failure); err != nil {
+	if err := l.loop.cfg.validateOutcome(req.Result, req.Failure); err != nil {
 		return err
 	}
 	_, err := l.call(ctx, &request{instance: ref, identity: req.Identity, command: (*completeCommand)(&req)})

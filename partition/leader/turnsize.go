@@ -13,12 +13,15 @@ import (
 const (
 	// episodeBytes limits all payloads that one episode decides. Code in Go pauses before; see [history.TurnFull].
 	episodeBytes = decision.TurnBytes
+	// largeEpisodeBytes replaces it if one payload takes more than half. The code never pauses before its first payload,
+	// nor before a result, a reply or a custom status.
+	largeEpisodeBytes = history.MaxPayloadBytes + history.MaxStateBytes
 	// messageBytes limits the payloads of the messages that one episode takes. The last message
 	// may exceed it.
 	messageBytes = 8 << 20
 	// inlineBytes limits what a turn sends or carries over to the next execution in the entry
-	// itself, besides one payload of the largest size. Larger payloads go ahead in pieces.
-	inlineBytes = decision.TurnSentBytes - history.MaxPayloadBytes
+	// itself. Large payloads go ahead in pieces.
+	inlineBytes = decision.TurnSentBytes
 	// turnBytes limits the rows of one turn in the entry itself. An entry has
 	// [raftlog.MaxEntryBytes] at most.
 	turnBytes = 44 << 20
@@ -46,8 +49,10 @@ func portion(messages []*message) int {
 			if i+1 < len(messages) && messages[i+1].Event.Body.Kind() == history.KindExecutionRewound {
 				continue // it follows a large start, whose code needs the IDs of the kept children
 			}
-			if _, sent := history.UntakenOf(messages[min(1, len(messages)-1)].Event); sent && m.Event.Body.Kind() == history.KindExecutionStarted {
-				continue // the first turn must see a message that came with the start
+			second := messages[min(1, len(messages)-1)]
+			if _, sent := history.UntakenOf(second.Event); sent && m.Event.Body.Kind() == history.KindExecutionStarted &&
+				sum+bytesOf(second) <= messageBytes+history.MaxPayloadBytes {
+				continue // the first turn must see a message that came with the start; those two are never larger
 			}
 			return i + 1
 		}
@@ -118,8 +123,8 @@ func (s *turnSize) add(e history.Event) {
 }
 
 // whyTooLarge says why an episode is too large for an entry. It returns "" if the episode can be
-// recorded.
-func whyTooLarge(a partition.Address, r *partition.Record, ep history.Episode) string {
+// recorded. limit is [Config.payloadLimit].
+func whyTooLarge(a partition.Address, r *partition.Record, ep history.Episode, limit int) string {
 	s := turnSize{
 		payloads: len(ep.CustomStatus), largest: len(ep.CustomStatus),
 		inline: partition.CarriedInlineBytes(a, ep), other: len(ep.CustomStatus),
@@ -130,7 +135,7 @@ func whyTooLarge(a partition.Address, r *partition.Record, ep history.Episode) s
 	for _, e := range ep.Decided {
 		s.other += partition.PlaceBytes(r, e.Body)
 		largest := s.largest
-		if s.add(e); s.largest > history.MaxPayloadBytes && ep.Worker != nil && decision.RefusedCall(e) != nil {
+		if s.add(e); s.largest > limit && ep.Worker != nil && decision.RefusedCall(e) != nil {
 			s.largest = largest // only the call fails
 		}
 	}
@@ -150,11 +155,17 @@ func whyTooLarge(a partition.Address, r *partition.Record, ep history.Episode) s
 		}
 	}
 	total := s.inline + s.other + rows*(2*(len(a.Hub)+len(a.ID))+len(r.Version)+pendingRowBytes)
+	together := episodeBytes
+	if min(s.largest, limit) > episodeBytes/2 {
+		together = largeEpisodeBytes
+	}
 	switch {
-	case s.largest > history.MaxPayloadBytes || s.payloads > episodeBytes:
-		return fmt.Sprintf("one turn decided %d bytes of payload; at most %d in one payload and %d together are allowed; await something in between, or pass references to large data", s.payloads, history.MaxPayloadBytes, episodeBytes)
-	case s.inline > inlineBytes+history.MaxPayloadBytes:
-		return fmt.Sprintf("one turn sends or carries over %d bytes in many small payloads and tags; at most %d are allowed; await something in between", s.inline, inlineBytes+history.MaxPayloadBytes)
+	case len(ep.CustomStatus) > history.MaxStateBytes:
+		return fmt.Sprintf("the custom status has %d bytes; at most %d are allowed", len(ep.CustomStatus), history.MaxStateBytes)
+	case s.largest > limit || s.payloads > together:
+		return fmt.Sprintf("one turn decided %d bytes of payload; at most %d in one payload and %d together are allowed; await something in between, or pass references to large data", s.payloads, limit, together)
+	case s.inline > inlineBytes:
+		return fmt.Sprintf("one turn sends or carries over %d bytes in many small payloads and tags; at most %d are allowed; await something in between", s.inline, inlineBytes)
 	case s.pending > maxPending:
 		return fmt.Sprintf("the instance would wait for %d activities, timers, sub-orchestrations and operations at the same time; at most %d are allowed", s.pending, maxPendingDecisions)
 	case total > turnBytes:

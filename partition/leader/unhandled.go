@@ -99,7 +99,7 @@ func (p *unhandledPage) readFailed(s partition.Reader) error {
 // large histories.
 const (
 	unreadPerRun      = 2000
-	unreadBytesPerRun = history.MaxPayloadBytes
+	unreadBytesPerRun = 16 << 20
 	searchedPerPage   = 64 << 20
 )
 

@@ -20,7 +20,7 @@ func (l *Leader) Update(ctx context.Context, req api.UpdateRequest) (api.UpdateR
 }
 
 func (l *Leader) update(ctx context.Context, req *updateCommand, or *orStart) (a api.SendAnswer, _ error) {
-	if err := validateQuestion(req.Instance, req.Name, req.Input); err != nil {
+	if err := l.loop.cfg.validateQuestion(req.Instance, req.Name, req.Input); err != nil {
 		return a, err
 	}
 	if err := validateTarget(req.Instance, req.Identity); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-func validateStart(req *api.StartRequest) error {
+func (c *Config) validateStart(req *api.StartRequest) error {
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
 		return err
 	}
@@ -26,8 +26,8 @@ func validateStart(req *api.StartRequest) error {
 			return err
 		}
 	}
-	if len(req.Input) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", api.ErrTooLarge, len(req.Input), history.MaxPayloadBytes)
+	if err := c.validatePayload("input", req.Input); err != nil {
+		return err
 	}
 	if size := history.TagBytes(req.Tags); size > history.MaxTagsBytes {
 		return fmt.Errorf("%w: tags of %d bytes; at most %d are allowed", api.ErrTooLarge, size, history.MaxTagsBytes)
@@ -83,29 +83,39 @@ func validateText(text string) error {
 }
 
 // validateQuestion checks a query or an update.
-func validateQuestion(ref api.InstanceRef, name string, input history.Payload) error {
+func (c *Config) validateQuestion(ref api.InstanceRef, name string, input history.Payload) error {
 	if err := validateTarget(ref, api.RequestIdentity{}); err != nil {
 		return err
 	}
 	if err := validateText(name); err != nil {
 		return err
 	}
-	switch {
-	case name == "":
+	if name == "" {
 		return fmt.Errorf("%w: the name of the query or update is missing", api.ErrInvalid)
-	case len(input) > history.MaxPayloadBytes:
-		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", api.ErrTooLarge, len(input), history.MaxPayloadBytes)
 	}
-	return nil
+	return c.validatePayload("input", input)
+}
+
+// validatePayload checks the size of a payload. what names it in the error.
+func (c *Config) validatePayload(what string, p history.Payload) error {
+	switch limit := c.payloadLimit(); {
+	case len(p) <= limit:
+		return nil
+	case len(p) <= history.MaxPayloadBytes:
+		return fmt.Errorf("%w: %s of %d bytes; at most %d are allowed until the cluster has format level %d; finish its upgrade",
+			api.ErrTooLarge, what, len(p), limit, history.LargePayloadsLevel)
+	default:
+		return fmt.Errorf("%w: %s of %d bytes; at most %d are allowed", api.ErrTooLarge, what, len(p), limit)
+	}
 }
 
 // validateOutcome checks what a client says about the end of an activity.
-func validateOutcome(result history.Payload, f *history.Failure) error {
-	if len(result) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: result of %d bytes; at most %d are allowed", api.ErrTooLarge, len(result), history.MaxPayloadBytes)
+func (c *Config) validateOutcome(result history.Payload, f *history.Failure) error {
+	if err := c.validatePayload("result", result); err != nil {
+		return err
 	}
-	if f != nil && len(f.Type)+len(f.Code)+len(f.Message)+len(f.Stack)+len(f.Data) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: failure of more than %d bytes", api.ErrTooLarge, history.MaxPayloadBytes)
+	if f != nil && len(f.Type)+len(f.Code)+len(f.Message)+len(f.Stack)+len(f.Data) > history.MaxFailureDataBytes {
+		return fmt.Errorf("%w: failure of more than %d bytes", api.ErrTooLarge, history.MaxFailureDataBytes)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func TestTagsOfAStart(t *testing.T) {
 		"too large":    {map[string]string{"customer": strings.Repeat("x", history.MaxTagsBytes)}, api.ErrTooLarge},
 	} {
 		req := api.StartRequest{Instance: api.InstanceRef{Hub: history.DefaultTaskHub, ID: "i"}, Name: "o", Execution: "x", Tags: c.tags}
-		if err := validateStart(&req); !errors.Is(err, c.want) {
+		if err := new(Config).validateStart(&req); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}

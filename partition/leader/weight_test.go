@@ -13,7 +13,7 @@ import (
 // episode takes only some of the failures. An episode that decides too much failure data is not
 // recorded.
 func TestFailuresWeigh(t *testing.T) {
-	failure := &history.Failure{Message: "declined", Data: make(history.Payload, history.MaxPayloadBytes/2)}
+	failure := &history.Failure{Message: "declined", Data: make(history.Payload, history.MaxFailureDataBytes/2)}
 	var waiting []*message
 	var decided []history.Event
 	for range 100 {
@@ -23,15 +23,28 @@ func TestFailuresWeigh(t *testing.T) {
 	if n := portion(waiting); n != 1 {
 		t.Errorf("one episode takes %d failures of %d bytes", n, failure.Bytes())
 	}
-	if text := whyTooLarge(partition.Address{}, &partition.Record{}, history.Episode{Decided: decided}); text == "" {
+	if text := whyTooLarge(partition.Address{}, &partition.Record{}, history.Episode{Decided: decided}, history.MaxPayloadBytes); text == "" {
 		t.Errorf("an episode may decide %d failures of %d bytes", len(decided), failure.Bytes())
 	}
 	results := make([]history.OperationResult, len(decided))
 	for i := range results {
 		results[i].Failure = failure
 	}
-	if text := whyBatchTooLarge(partition.Address{}, &partition.Record{}, history.Batch{Results: results}); text == "" {
+	if text := whyBatchTooLarge(partition.Address{}, &partition.Record{}, history.Batch{Results: results}, history.MaxPayloadBytes); text == "" {
 		t.Errorf("a run may have %d failures of %d bytes", len(results), failure.Bytes())
+	}
+}
+
+// A start and a later event may be too large for one message to a worker.
+func TestFirstTurnTakesTheMessageOfItsStart(t *testing.T) {
+	data := make(history.Payload, history.MaxPayloadBytes)
+	of := func(body history.Body) *message {
+		return &message{InboxMessage: partition.InboxMessage{Event: history.Event{Body: body}}}
+	}
+	for size, want := range map[int]int{len(data) / 2: 2, len(data): 1} {
+		if n := portion([]*message{of(&history.ExecutionStarted{Input: data[:size]}), of(&history.EventRaised{Name: "go", Input: data[:size]})}); n != want {
+			t.Errorf("the turn takes %d messages of %d bytes, want %d", n, size, want)
+		}
 	}
 }
 
@@ -52,7 +65,7 @@ func TestTurnsWeigh(t *testing.T) {
 	refusals := func(n, bytes int) []history.UnrecordedUpdate {
 		return slices.Repeat([]history.UnrecordedUpdate{{Failure: &history.Failure{Data: make(history.Payload, bytes)}}}, n)
 	}
-	status := make(history.Payload, history.MaxPayloadBytes)
+	status := make(history.Payload, history.MaxStateBytes)
 	picky := &history.TaskOptions{FairnessKey: strings.Repeat("f", history.MaxFairnessKeyBytes), Nodes: make(map[string]string)}
 	for i := range history.MaxDemandedLabels {
 		picky.Nodes[strings.Repeat(string(rune('a'+i)), history.MaxLabelBytes)] = strings.Repeat("v", history.MaxLabelBytes)
@@ -67,7 +80,11 @@ func TestTurnsWeigh(t *testing.T) {
 	}{
 		"children with large tags":        {history.Episode{Decided: many(3500, child(history.MaxTagsBytes-1, 0))}, false},
 		"fewer of them":                   {history.Episode{Decided: many(1000, child(history.MaxTagsBytes-1, 0))}, true},
-		"two large payloads":              {history.Episode{Decided: many(2, child(0, history.MaxPayloadBytes))}, true},
+		"two large payloads":              {history.Episode{Decided: many(2, child(0, episodeBytes/2))}, true},
+		"and a byte":                      {history.Episode{Decided: append(many(2, child(0, episodeBytes/2)), many(1, child(0, 1))...)}, false},
+		"two larger ones":                 {history.Episode{Decided: many(2, child(0, largeEpisodeBytes/2))}, true},
+		"two of the largest":              {history.Episode{Decided: many(2, child(0, history.MaxPayloadBytes))}, false},
+		"too large a status":              {history.Episode{CustomStatus: make(history.Payload, history.MaxStateBytes+1)}, false},
 		"a large status, and many timers": {history.Episode{Decided: many(maxPendingDecisions, &history.TimerCreated{}), CustomStatus: status}, false},
 		"many timers":                     {history.Episode{Decided: many(maxPendingDecisions, &history.TimerCreated{})}, true},
 		"replies beside many timers": {history.Episode{Decided: append(many(maxPendingDecisions, &history.TimerCreated{}),
@@ -82,11 +99,11 @@ func TestTurnsWeigh(t *testing.T) {
 		"many refusals beside many timers":  {history.Episode{Decided: many(maxPendingDecisions, &history.TimerCreated{}), Unrecorded: refusals(10_000, 0)}, false},
 		"one refusal beside many timers":    {history.Episode{Decided: many(maxPendingDecisions, &history.TimerCreated{}), Unrecorded: refusals(1, refusalBytes)}, true},
 	} {
-		if text := whyTooLarge(a, &partition.Record{}, c.episode); text == "" != c.fits {
+		if text := whyTooLarge(a, &partition.Record{}, c.episode, history.MaxPayloadBytes); text == "" != c.fits {
 			t.Errorf("%s: %q", name, text)
 		}
 	}
-	if text := whyBatchTooLarge(a, &partition.Record{}, history.Batch{Decided: many(3500, child(history.MaxTagsBytes-1, 0))}); text == "" {
+	if text := whyBatchTooLarge(a, &partition.Record{}, history.Batch{Decided: many(3500, child(history.MaxTagsBytes-1, 0))}, history.MaxPayloadBytes); text == "" {
 		t.Error("an entity may start children with large tags")
 	}
 }

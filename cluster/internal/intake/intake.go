@@ -125,7 +125,7 @@ func Large(ctx context.Context, b *memory.Budget, kind Kind, requestBytes int) (
 // Answer refuses the large answer to a read if too many wait to be sent. Leaders wait for room before they read a payload.
 // But those on other nodes do not see how much this one has yet to send. It asks for the size only then.
 func Answer(b *memory.Budget, sizeBytes func() int) error {
-	if b.Answers.Used() > b.Answers.Size()+2*history.MaxPayloadBytes && sizeBytes() > LargeBytes {
+	if b.Answers.Used() > b.Answers.Size()+history.MaxPayloadBytes && sizeBytes() > LargeBytes {
 		return Refusal("more large answers")
 	}
 	return nil

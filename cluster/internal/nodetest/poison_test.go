@@ -282,9 +282,9 @@ func TestPoison(t *testing.T) {
 			panicked = append(panicked, w.launch(a, startOf("poison.panics", at("panic"), nil)))
 			poison("poison.explodes", at("explode"), nil, history.Failed, "", "index out of range [3] with length 0")
 			poison("poison.leaks", at("leak"), nil, history.Completed, "", "")
-			poison("poison.giant", at("giant-output"), "output", history.Failed, "", "at most 16777216")
-			poison("poison.giant", at("giant-result"), "result", history.Failed, "", "at most 16777216")
-			poison("poison.giant", at("giant-input"), "input", history.Failed, "", "at most 16777216")
+			poison("poison.giant", at("giant-output"), "output", history.Failed, "", "at most 33554432")
+			poison("poison.giant", at("giant-result"), "result", history.Failed, "", "at most 33554432")
+			poison("poison.giant", at("giant-input"), "input", history.Failed, "", "at most 33554432")
 			poison("poison.long", at("long"), 3000, history.Completed, "", "")
 			poison("poison.flood", at("flood"), 10, history.Completed, "", "")
 			poison("poison.pair", at("left"), at("right"), history.Failed, "", "")
@@ -292,7 +292,7 @@ func TestPoison(t *testing.T) {
 			if i == 0 { // 10,000 instances, one below the other
 				poison("poison.dig", at("dig"), 0, history.Failed, "too-deep", "")
 			}
-			poison("poison.swells", at("swell"), tooMuch, history.Completed, "", "")
+			poison("poison.swells", at("swell"), history.MaxStateBytes+1, history.Completed, "", "")
 			if err := a.Signal(w.within(time.Minute), api.SignalRequest{
 				Entity: api.InstanceRef{Hub: "default", ID: drum.Key(at("drum")).ID()}, Operation: "beat", Input: history.Payload("2000"),
 			}); err != nil {

@@ -168,7 +168,7 @@ func TestTooLargeCallOfAWorkerFails(t *testing.T) {
 		}
 		w.submit(startOf("script", "result", 0))
 		p.decide(p.next(), taskAction(1, "step", ""))
-		p.finish(p.next(), string(input.Value))
+		p.finish(p.next(), strings.Repeat("x", history.MaxPayloadBytes+1))
 		if f := failureOfCall(p.next()); f.GetErrorType() != history.FailureTooLarge {
 			t.Errorf("a result that is too large gives %v", f)
 		}

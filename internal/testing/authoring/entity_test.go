@@ -59,7 +59,7 @@ func bank(r *reprise.Registry) {
 		case "delete":
 			e.Delete()
 		case "funny":
-			a.Notes = []string{strings.Repeat("x", history.MaxPayloadBytes)}
+			a.Notes = []string{strings.Repeat("x", history.MaxStateBytes)}
 		case "chatter":
 			for {
 				if err := deposit.Signal(e, accounts.Key("bank"), 1); err != nil {
@@ -425,7 +425,7 @@ func TestOperationSendsTags(t *testing.T) {
 	run := code.Begin(reprise.EntityInfo{Entity: e.Key("a").ID(), Execution: "ff"}, nil)
 	run.Do("begin", history.Trace{}, nil)
 	b := run.Batch()
-	if err := reprise.ErrorOf(reprise.JSON, b.Results[0].Failure); !errors.Is(err, reprise.ErrTooLarge) || started > history.MaxPayloadBytes/history.MaxTagsBytes || len(b.Decided) > 0 {
+	if err := reprise.ErrorOf(reprise.JSON, b.Results[0].Failure); !errors.Is(err, reprise.ErrTooLarge) || started > 16<<20/history.MaxTagsBytes || len(b.Decided) > 0 {
 		t.Errorf("started %d, then %v; %d leave", started, err, len(b.Decided))
 	}
 }

@@ -159,7 +159,7 @@ func TestOnlyOperationsThatChangeTheStateSaySo(t *testing.T) {
 }
 
 func TestTheOperationThatMakesTheStateTooLargeFails(t *testing.T) {
-	const third = history.MaxPayloadBytes / len(`\u003c`) / 3
+	const third = history.MaxStateBytes / len(`\u003c`) / 3
 	run := depotCode(reprise.JSON, func(*depot) {}).Begin(reprise.EntityInfo{Entity: "@depot@a"}, fullDepot(3))
 	for _, size := range []int{2 * third, 2 * third, 1} {
 		doAlone(run, "grow", fmt.Sprint(size))

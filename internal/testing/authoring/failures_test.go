@@ -231,7 +231,7 @@ func TestCutErrorsKeepTheirIdentities(t *testing.T) {
 				t.Errorf("%s: a failure wraps %d", how, len(one.Inner))
 			}
 		}
-		if data > history.MaxPayloadBytes || f.Bytes()-data > history.MaxFailureTextBytes {
+		if data > history.MaxFailureDataBytes || f.Bytes()-data > history.MaxFailureTextBytes {
 			t.Errorf("%s: %d bytes, %d of them data", how, f.Bytes(), data)
 		}
 	}

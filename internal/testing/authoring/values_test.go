@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -236,6 +237,32 @@ func TestBindRefusesATypeThatCannotSurvive(t *testing.T) {
 		reprise.Bind(r, reprise.NewActivity[int, []stamped]("list"), func(context.Context, int) ([]stamped, error) { return nil, nil })
 		if err := r.Err(); (err != nil) != refused || refused && !strings.Contains(err.Error(), "field Name") {
 			t.Errorf("%T: %v", codec, err)
+		}
+	}
+}
+
+// No record says that a value was too large, so a replay needs the limit of the first run.
+func TestARunKeepsTheLimitWithWhichItBegan(t *testing.T) {
+	large, send := make(reprise.Raw, history.OldPayloadBytes+1), reprise.NewActivity[reprise.Raw, int]("send")
+	for level, fits := range map[int]bool{history.LargePayloadsLevel - 1: false, history.LargePayloadsLevel: true} {
+		var refused []bool
+		r := with(func(o *reprise.Orchestration, _ int) (any, error) {
+			for {
+				f := send.Start(o, large)
+				if refused = append(refused, f.Done()); f.Done() {
+					if _, err := f.Await(o); !errors.Is(err, reprise.ErrTooLarge) {
+						t.Errorf("level %d: %v", level, err)
+					}
+				}
+				_, _ = number.Await(o)
+			}
+		})()
+		past, err := advanceWith(atLevel(level), r, nil, &history.ExecutionStarted{Name: "test", Input: history.Payload("1")})
+		if err == nil {
+			_, err = advanceWith(atLevel(history.NewestLevel), r, past, numberIs("1"))
+		}
+		if err != nil || len(refused) != 3 || slices.Contains(refused, fits) {
+			t.Errorf("level %d: the first turn, its replay and the next one refused %v; %v", level, refused, err)
 		}
 	}
 }

@@ -242,7 +242,7 @@ func TestHistoriesOfEarlierVersions(t *testing.T) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
 			_, err = reprise.Step(o, &saga, double, double, n).Await(o)
-			return make([]byte, history.MaxPayloadBytes), err
+			return make([]byte, history.OldPayloadBytes), err
 		}, []episode{
 			{[]history.Body{started}, []history.Body{&history.TaskScheduled{Name: "double"}}},
 			{[]history.Body{&history.TaskCompleted{TaskID: 0, Result: history.Payload("14")}}, []history.Body{&history.ExecutionCompleted{Status: history.Failed}}},

@@ -10,12 +10,12 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/decision"
 )
 
 const (
 	documentBytes    = 2_000_000
-	documentsPerTurn = 2 * history.MaxPayloadBytes / documentBytes
+	documentsPerTurn = decision.TurnBytes / documentBytes
 )
 
 var (

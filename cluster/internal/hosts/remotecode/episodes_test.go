@@ -30,7 +30,7 @@ func (c carrier) Episode(context.Context, contract.EpisodeRequest) (history.Epis
 // An episode that is too long for a message is not tried again and again. The instance waits, and says for what,
 // until a node that binds the code leads it.
 func TestDecisionsTooLongToSend(t *testing.T) {
-	for carried, fits := range map[int]bool{2: true, 5: false} {
+	for carried, fits := range map[int]bool{1: true, 2: false} {
 		inWorld(t, func(t *testing.T, w *world) {
 			worker := w.join("b", "v1", bindJoins(), 0)
 			worker.serve = steps.Seal(steps.NewHost(carrier{worker.Orchestrators, carried}, nil).Serve)

@@ -257,8 +257,10 @@ func TestHistoryOfAnySizeMovesInPieces(t *testing.T) {
 		w.join("w1", "1", bindJoins(), -1) // which keeps nothing
 		in := w.start("i")
 		big := history.Event{ID: history.NoID, Body: &history.EventRaised{Name: "other", Input: make(history.Payload, 1<<20)}}
+		var all string
 		for i := range peer.MaxMessageBytes>>20 + 1 {
-			in.rows = append(in.rows, []history.Event{in.rows[0][0], big, {ID: history.NoID, Body: letters(fmt.Sprint(i % 10))[0]}})
+			all += fmt.Sprint(i % 10)
+			in.rows = append(in.rows, []history.Event{in.rows[0][0], big, {ID: history.NoID, Body: letters(all[i:])[0]}})
 		}
 		w.network = func(call steps.Call) steps.Call {
 			return func(ctx context.Context, method string, body []byte) ([]byte, error) {
@@ -270,7 +272,7 @@ func TestHistoryOfAnySizeMovesInPieces(t *testing.T) {
 				return call(ctx, method, body)
 			}
 		}
-		in.spells("a", "8901234a")
+		in.spells("a", all[len(all)-7:]+"a")
 		if w.largest > 2<<20 {
 			t.Errorf("a message has %d bytes", w.largest)
 		}

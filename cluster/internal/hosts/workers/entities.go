@@ -78,7 +78,7 @@ func (e *Executor) operationsOnWorker(ctx context.Context, req contract.EntityRe
 	if oversized.Operations(answer) {
 		f = batch.Results[0].Failure
 	}
-	if n := len(batch.Results); n > 1 && (f != nil || len(batch.State) > history.MaxPayloadBytes) {
+	if n := len(batch.Results); n > 1 && (f != nil || len(batch.State) > history.MaxStateBytes) {
 		// The answer does not say which operation is at fault. In halves, some would act up to seven times.
 		s.setSingly(req.Key.Instance, n)
 		return e.operationsOnWorker(ctx, req)

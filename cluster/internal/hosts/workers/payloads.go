@@ -23,8 +23,8 @@ func unlessEmpty(payload []byte) *wrapperspb.BytesValue {
 // much as shows that, cut between two characters.
 func callInput(m *wrapperspb.BytesValue) history.Payload {
 	input := wire.Payload(m)
-	for end := history.MaxPayloadBytes + 1; end < len(input); end++ {
-		if utf8.RuneStart(input[end]) || end == history.MaxPayloadBytes+utf8.UTFMax {
+	for end := history.OldPayloadBytes + 1; end < len(input); end++ {
+		if utf8.RuneStart(input[end]) || end == history.OldPayloadBytes+utf8.UTFMax {
 			return input[:end]
 		}
 	}
