@@ -7,4 +7,6 @@
 //
 // New fields can be added at the end of a record. Older programs skip them, and newer
 // programs read them as zero if they are missing. Any other change needs a new version.
+//
+// A record with many empty fields can be stored without them; see [Blank].
 package pack
