@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -80,6 +81,8 @@ type Activity struct {
 	Failures int
 	// Interruptions counts the attempts that were repeated because they showed no sign of life.
 	Interruptions int
+
+	lone bool // its key has no ID; see lone.go
 }
 
 // OutsideAttempt returns the attempts before the one that is completed from outside, and where and when that
@@ -236,13 +239,21 @@ func ActivityRange(a Address) (from, to []byte) {
 	return from, rows.PrefixEnd(from)
 }
 
-// ParseActivityKey returns to which instance and decision a pending activity belongs.
+// ParseActivityKey reads what [Address.ActivityKey] returned. For rows of the table, use [ActivityOfRow].
 func ParseActivityKey(key []byte) (Address, int32, error) { return rows.ParseNumberedKey(key) }
 
 // ReadActivities calls fn with the pending activities of an instance in the
 // order of their IDs until it returns false.
 func ReadActivities(r Reader, a Address, fn func(taskID int32, activity *Activity) bool) error {
-	return rows.ReadNumbered(r, a, TableActivities, DecodeActivity, fn)
+	from, to := ActivityRange(a)
+	return Scan(r, from, to, func(key, value []byte) (bool, error) {
+		if len(key) == len(from) {
+			_, id, activity, err := ActivityOfRow(r, key, value)
+			return err == nil && fn(id, activity), err
+		}
+		activity, err := DecodeActivity(value)
+		return err == nil && fn(int32(binary.BigEndian.Uint32(key[len(key)-4:])), activity), err
+	})
 }
 
 // Timers returns the timers of a pending activity.

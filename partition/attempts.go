@@ -34,7 +34,7 @@ func scheduleFrom(s Store, a Address, r *Record, taskID int32, b *history.TaskSc
 	}
 	activity.setLimits(now)
 	activity.setCaller(caller, r.Home)
-	s.Set(a.ActivityKey(taskID), activity.Encode())
+	writeScheduled(s, a, r, loneRow{taskID, activity}, fx.lone)
 	for _, timer := range activity.Timers(a, taskID) {
 		rows.ArmTimer(s, timer)
 		fx.Armed = append(fx.Armed, timer)
@@ -64,13 +64,12 @@ func removeActivity(s Store, a Address, r *Record, taskID int32) error {
 
 // endActivity is like removeActivity, but does not retract the items of an attempt whose success m reports.
 func endActivity(s Store, a Address, r *Record, taskID int32, m *InboxMessage) error {
-	key := a.ActivityKey(taskID)
-	value, err := s.Get(key)
-	if err != nil || value == nil {
-		return err
+	l, err := loneOfResult(s, a, r, m)
+	activity := l.Activity
+	if err == nil && activity == nil {
+		activity, err = readActivity(s, a, taskID, r.Episodes) // the row of the present turn may be there already
 	}
-	activity, err := DecodeActivity(value)
-	if err != nil {
+	if err != nil || activity == nil {
 		return err
 	}
 	reported, err := writingOf(m.Event)
@@ -90,7 +89,12 @@ func endActivity(s Store, a Address, r *Record, taskID int32, m *InboxMessage) e
 			return err
 		}
 	}
-	s.Delete(key)
+	if activity.lone {
+		s.Delete(loneKey(a))
+		noteActivityEnd(s, a, taskID)
+	} else {
+		s.Delete(a.ActivityKey(taskID))
+	}
 	r.Activities--
 	if activity.hasLimits() && r.Limited > 0 { // records of older versions do not count them
 		r.Limited--
@@ -108,6 +112,10 @@ func (a *Activity) update(s Store, of Address, taskID int32, change func()) (arm
 		if !containsTimer(now, t) {
 			s.Delete(t.Key())
 		}
+	}
+	if a.lone {
+		a.lone = false
+		s.Delete(loneKey(of))
 	}
 	s.Set(of.ActivityKey(taskID), a.Encode())
 	for _, t := range now {

@@ -68,12 +68,12 @@ func (c *checker) readTables(r Reader) error {
 		t    Table
 		read func(key, value []byte) error
 	}{
-		{TableInstances, c.readRecord},
+		{TableInstances, func(key, value []byte) error { return c.readRecord(r, key, value) }},
 		{TableHistory, c.readHistory},
 		{TableInbox, c.readInbox},
 		{TableCustomStatus, c.readStatus},
 		{TableKept, c.readKept},
-		{TableActivities, rowsOf(c, DecodeActivity, func(in *foundRows) map[int32]*Activity { return in.activities })},
+		{TableActivities, func(key, value []byte) error { return c.readActivity(r, key, value) }},
 		{TableProgress, rowsOf(c, decodeProgress, func(in *foundRows) map[int32]history.Payload { return in.progress })},
 		{TableTimersOf, rowsOf(c, decodeDue, func(in *foundRows) map[int32]time.Time { return in.timersOf })},
 		{TableChildren, rowsOf(c, decodeChild, func(in *foundRows) map[int32]Child { return in.children })},
@@ -108,13 +108,29 @@ func rowsOf[T any](c *checker, decode func([]byte) (T, error), mapOf func(*found
 	}
 }
 
-func (c *checker) readRecord(key, value []byte) error {
+func (c *checker) readRecord(r Reader, key, value []byte) error {
 	a, _, err := ParseAddress(key)
 	if err != nil {
 		return err
 	}
-	c.instance(a).record, err = DecodeRecord(value)
-	return err
+	in := c.instance(a)
+	if in.record, err = DecodeRecord(value); err != nil {
+		return err
+	}
+	return catchUp(r, a, in.record)
+}
+
+func (c *checker) readActivity(r Reader, key, value []byte) error {
+	a, id, activity, err := ActivityOfRow(r, key, value)
+	if err != nil {
+		return err
+	}
+	in := c.instance(a)
+	if in.activities[id] != nil {
+		in.bad("activity %d has two rows", id)
+	}
+	in.activities[id] = activity
+	return nil
 }
 
 // Of rows that may be split, only the first piece counts here. See checkPieces for the others.

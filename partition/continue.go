@@ -130,7 +130,9 @@ func (r *Record) JustContinued() bool {
 }
 
 // InFirstExecution reports whether the instance is known not to have continued as new.
-func (r *Record) InFirstExecution() bool { return r.AdoptedInFirst || r.StoredAs() == r.StartedAs() }
+func (r *Record) InFirstExecution() bool {
+	return r.AdoptedInFirst || r.historyOwner() == r.StartedAs()
+}
 
 // firstMessages returns the messages with which the next execution begins.
 func firstMessages(r *Record, t Turn, end *history.ExecutionCompleted) []*InboxMessage {

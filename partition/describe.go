@@ -213,6 +213,13 @@ func describeInstanceRow(t Table, key, value []byte) (string, error) {
 		return "", err
 	}
 	text := fmt.Sprintf("%s %s", t, a)
+	if t == TableActivities && len(rest) == 0 {
+		l, err := decodeLone(value)
+		if err != nil || value == nil {
+			return text + " lone", err
+		}
+		return fmt.Sprintf("%s lone #%d: %s", text, l.id, l.describe()), nil
+	}
 	switch t {
 	case TableHistory:
 		execution, number, err := rows.CutText(rest)
@@ -325,6 +332,10 @@ func describeKept(text string, piece, value []byte) (string, error) {
 
 // describeEvents describes a row that contains events.
 func describeEvents(text string, number, value []byte) (string, error) {
+	value, err := rows.Unpack(value)
+	if err != nil {
+		return "", err
+	}
 	text, data, err := describeLongRow(text, number, value)
 	if data == nil || err != nil {
 		return text, err

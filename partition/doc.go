@@ -76,6 +76,9 @@
 // that row is still there, so the activity runs again. [StoreMessages] stores messages in the inbox if
 // their turn does not come soon.
 //
+// A turn in a sequence of activities often writes only its episode; see steps.go. So read records with [ReadRecord],
+// and pending activities with [ReadActivity], [ReadActivities] or [ActivityOfRow].
+//
 // # Lanes
 //
 // A turn may concern other instances: it starts a child, or sends a parent the outcome. These messages

@@ -26,13 +26,14 @@ type Earlier struct {
 	historyOf                  history.ExecutionID
 	episodes, saved, savedSent int64
 	carried                    []history.Untaken // see [carriedNames]
+	compact                    bool              // see [HistoryUse]
 }
 
 // record returns what the record of the execution said about its history.
 func (e Earlier) record() *Record {
 	return &Record{
 		Execution: e.ID, Rewinds: Rewinds{HistoryOf: e.historyOf}, Status: history.ContinuedAsNew, Listing: ToBeListed, // so Bytes is right
-		HistoryUse: HistoryUse{Episodes: e.episodes, Events: e.Events, Bytes: e.Bytes, Saved: e.saved, SavedSent: e.savedSent}, Messages: Messages{Untaken: e.carried},
+		HistoryUse: HistoryUse{Episodes: e.episodes, Events: e.Events, Bytes: e.Bytes, Saved: e.saved, SavedSent: e.savedSent, compact: e.compact}, Messages: Messages{Untaken: e.carried},
 	}
 }
 
@@ -75,7 +76,7 @@ func trimEarlier(s Store, a Address, all []Earlier, keep, replaced int, c *check
 		if e.ReplacedBy != "" {
 			room = &replaced
 		}
-		if *room--; (*room >= 0 || c.needs(e.ID)) && e.record().StoredAs() != present && e.ID != present {
+		if *room--; (*room >= 0 || c.needs(e.ID)) && e.record().historyOwner() != present && e.ID != present {
 			stay = append(stay, e)
 		} else {
 			gone = append(gone, e)
@@ -124,7 +125,7 @@ func RestartInstance(s Store, a Address, old, r *Record) (err error) {
 // endedExecution describes an execution that has ended.
 func endedExecution(r *Record) Earlier {
 	shown := history.EarlierExecution{ID: r.Execution, Version: r.Version, Ended: r.Completed, Events: r.Events, Bytes: r.Bytes}
-	return Earlier{shown, r.HistoryOf, r.Episodes, r.Saved, r.SavedSent, nil}
+	return Earlier{shown, r.HistoryOf, r.Episodes, r.Saved, r.SavedSent, nil, r.compact}
 }
 
 // replacedExecution is [endedExecution] for a rewind or a restart.
@@ -155,7 +156,7 @@ func (w *rewinding) keepExecution() (err error) {
 		return err
 	}
 	e := replacedExecution(r, history.Rewind, history.RewoundExecution(r.Execution))
-	e.historyOf, e.Bytes = copyOf(r), size.bytes // older releases did not count
+	e.historyOf, e.compact, e.Bytes = copyOf(r), false, size.bytes // older releases did not count
 	if !r.Status.Ended() {
 		end := []history.Event{
 			arrivedEvent(w.now, history.OrchestratorStarted{}),
@@ -213,7 +214,7 @@ func closeHistory(s Store, a Address, r *Record, t Turn) (_ Earlier, err error) 
 		err = measureHistory(s, a, r)
 	}
 	shown := history.EarlierExecution{ID: r.Execution, Version: r.Version, Ended: t.Began, Events: r.Events + int64(len(events)), Bytes: r.Bytes}
-	return Earlier{shown, r.HistoryOf, r.Episodes, r.Saved, r.SavedSent, carriedNames(t.Episode)}, err
+	return Earlier{shown, r.HistoryOf, r.Episodes, r.Saved, r.SavedSent, carriedNames(t.Episode), r.compact}, err
 }
 
 // carriedNames lists the first names of the events and updates that an episode passes on to the next execution. More
@@ -244,10 +245,10 @@ func earlierBytes(all []Earlier) (n int64) {
 
 func (e *Earlier) fields(c *pack.Codec) {
 	n := 10
-	if e.ReplacedBy != "" {
-		n = pack.Count(14, e.Job != "", e.Point != "")
+	if e.ReplacedBy != "" || e.compact {
+		n = pack.Count(14, e.Job != "", e.Point != "", e.compact)
 	}
-	c.Array(n, 10, 14, 15, 16)
+	c.Array(n, 10, 14, 15, 16, 17)
 	pack.Text(c, &e.ID)
 	pack.Text(c, &e.Version)
 	c.Time(&e.Ended)
@@ -267,4 +268,5 @@ func (e *Earlier) fields(c *pack.Codec) {
 	pack.Text(c, &e.Release)
 	pack.Text(c, &e.Job)
 	pack.Text(c, &e.Point)
+	c.Bool(&e.compact)
 }

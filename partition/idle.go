@@ -25,12 +25,8 @@ type IdleAttempt struct {
 
 // ReadUnlimited returns a pending activity if it is still wanted and mayHang is true for it, and otherwise nil.
 func ReadUnlimited(r Reader, a Address, rec *Record, taskID int32, mayHang func(string, time.Duration, *history.TaskOptions) bool) (*Activity, error) {
-	value, err := r.Get(a.ActivityKey(taskID))
-	if err != nil || value == nil {
-		return nil, err
-	}
-	x, err := DecodeActivity(value)
-	if err != nil || x.Canceled || !mayHang(x.Name, 0, x.Options) {
+	x, err := ReadActivity(r, a, taskID)
+	if err != nil || x == nil || x.Canceled || !mayHang(x.Name, 0, x.Options) {
 		return nil, err
 	}
 	tasks, _, err := ReadTasks(r, a, rec.StoredAs(), x.Episode) // only the event has the timeout

@@ -138,6 +138,15 @@ func endedValue(r *Record) []byte {
 
 // writeRecord writes the record of an orchestration, and moves it to the right list.
 func writeRecord(s Store, a Address, r *Record) error {
+	err := placeInLists(s, a, r)
+	if err == nil {
+		s.Set(a.RecordKey(), r.Encode())
+	}
+	return err
+}
+
+// placeInLists moves an orchestration to the right list. The caller writes the record.
+func placeInLists(s Store, a Address, r *Record) error {
 	if !r.Status.Ended() { // it may have been rewound
 		releaseUnread(s, a, r)
 	}
@@ -151,7 +160,6 @@ func writeRecord(s Store, a Address, r *Record) error {
 		countSize(s, a, r)
 	}
 	listChecks(s, a, r, r.checkDay())
-	s.Set(a.RecordKey(), r.Encode())
 	return nil
 }
 

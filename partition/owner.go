@@ -7,13 +7,13 @@ import (
 )
 
 // VisibleOwner returns the owner of a row if the row is a part of what clients see of an instance:
-// its record, its custom status, or something pending. For other rows it returns false.
+// its record, its history, its custom status, or something pending. For other rows it returns false.
 func VisibleOwner(key string) (Owner, bool) {
 	if len(key) < rows.TableHeader+2 {
 		return "", false
 	}
 	switch Table(key[rows.TableHeader-1]) {
-	case TableInstances, TableCustomStatus, TableActivities, TableTimersOf, TableChildren, TableCalls, TableSections:
+	case TableInstances, TableHistory, TableCustomStatus, TableActivities, TableTimersOf, TableChildren, TableCalls, TableSections:
 	default:
 		return "", false
 	}

@@ -141,6 +141,9 @@ func ReadRecord(r Reader, a Address) (*Record, error) {
 		return nil, nil
 	}
 	record, err := DecodeRecord(value)
+	if err == nil {
+		err = catchUp(r, a, record)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", a, err)
 	}
@@ -155,8 +158,16 @@ func (r *Record) StartedAs() history.ExecutionID {
 	return r.Execution
 }
 
-// StoredAs returns the execution under whose ID the history is stored.
+// StoredAs returns the name of the history in its keys.
 func (r *Record) StoredAs() history.ExecutionID {
+	if r.compact {
+		return shortName(r.historyOwner())
+	}
+	return r.historyOwner()
+}
+
+// historyOwner returns the execution that has begun the history.
+func (r *Record) historyOwner() history.ExecutionID {
 	if r.HistoryOf != "" {
 		return r.HistoryOf
 	}

@@ -14,10 +14,15 @@ func (r *Record) Encode() []byte {
 	r.fields(&c) // only counts them
 	c.BeginRecord(192 + 64*len(r.bases) + len(r.Name) + len(r.Parked.Reason))
 	r.fields(&c)
+	if r.compact {
+		return blankRecord.Shrink(c.W.Bytes())
+	}
 	return c.W.Bytes()
 }
 
-// DecodeRecord reads the stored form.
+var blankRecord = pack.NewBlank(new(Record).fields)
+
+// DecodeRecord reads the stored form. That of a running instance may be some steps behind [ReadRecord].
 func DecodeRecord(value []byte) (*Record, error) {
 	r := new(Record)
 	if err := r.decode(value); err != nil {
@@ -29,9 +34,13 @@ func DecodeRecord(value []byte) (*Record, error) {
 // decode replaces the record by a stored one. What the old fields point to stays as it is.
 func (r *Record) decode(value []byte) error {
 	*r = Record{LastID: history.NoID}
-	c := pack.OpenRecord(value)
-	r.fields(c)
-	if err := c.Close(); err != nil {
+	value, err := blankRecord.Expand(value)
+	if err == nil {
+		c := pack.OpenRecord(value)
+		r.fields(c)
+		err = c.Close()
+	}
+	if err != nil {
 		return fmt.Errorf("decode record of an instance: %w", err)
 	}
 	if r.Listing != NotListed {
@@ -228,4 +237,6 @@ func (r *Record) fields(c *pack.Codec) {
 	c.NeededIf(!r.parkedSince.IsZero())
 	pack.Text(c, &r.ForkOf)
 	c.NeededIf(r.ForkOf != "")
+	c.Bool(&r.compact)
+	c.NeededIf(r.compact)
 }

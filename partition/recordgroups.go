@@ -19,6 +19,9 @@ type HistoryUse struct {
 	// in what the code has sent.
 	Saved, SavedSent int64
 	bases            []payloadBase // see payloadbases.go
+	// compact is set if the keys of the history are short, its rows are packed, the record is sparse, and steps may
+	// leave rows out; see steps.go.
+	compact bool
 }
 
 // OpenWork is what the execution has begun, and what has no outcome yet.

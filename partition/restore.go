@@ -26,6 +26,9 @@ func RestoreRow(key, value []byte) (_ []byte, keep bool, err error) {
 		m.Freeze, m.Thawed = freeze.State{}, time.Time{}
 		return m.Encode(), true, err
 	case TableActivities:
+		if isLoneKey(key) { // it has nothing that a restore changes
+			break
+		}
 		a, err := DecodeActivity(value)
 		if err != nil || !a.restore() {
 			return value, true, err

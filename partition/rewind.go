@@ -162,7 +162,7 @@ func (w *rewinding) shorten() error {
 	if err := cutHistory(w, w.a, r, w.Cut); err != nil {
 		return err
 	}
-	r.HistoryOf, r.FirstExecution, r.Execution = r.StoredAs(), r.StartedAs(), history.RewoundExecution(r.Execution)
+	r.HistoryOf, r.FirstExecution, r.Execution = r.historyOwner(), r.StartedAs(), history.RewoundExecution(r.Execution)
 	r.Status, r.Completed, r.Updated = history.Running, time.Time{}, w.now
 	if !r.Deadline.IsZero() {
 		r.Deadline = r.Deadline.Add(w.pause)

@@ -205,7 +205,9 @@ func (q Search) match(r Reader, a Address, rec *Record, where func(map[string]st
 	}
 	value, err := r.Get(a.RecordKey())
 	if err == nil && value != nil {
-		err = rec.decode(value)
+		if err = rec.decode(value); err == nil {
+			err = catchUp(r, a, rec)
+		}
 	}
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", a, err)

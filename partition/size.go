@@ -53,7 +53,11 @@ func addStored(r *Record, n int64) {
 
 // appendHistory writes the next row of an instance's history.
 func appendHistory(s Store, a Address, r *Record, row []byte) {
-	rows.Set(s, historyKey(a, r.StoredAs(), r.Episodes), row)
+	if key := historyKey(a, r.StoredAs(), r.Episodes); r.compact {
+		rows.SetPacked(s, key, row)
+	} else {
+		rows.Set(s, key, row)
+	}
 	if r.Listing != NotListed {
 		r.Bytes += int64(len(row))
 	}
@@ -72,8 +76,9 @@ func (r *Record) setHistorySize(size historySize) {
 func measureHistory(s Reader, a Address, r *Record) error {
 	size := int64(0)
 	err := Scan(s, historyKey(a, r.StoredAs(), 0), payloadKey(a, r.StoredAs(), firstPayload(r.Episodes)), func(_, value []byte) (bool, error) {
+		value, err := rows.Unpack(value)
 		size += int64(len(value) - rows.PieceHeader)
-		return true, nil
+		return true, err
 	})
 	if err != nil {
 		return fmt.Errorf("measure the history of %s: %w", a, err)

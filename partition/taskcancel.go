@@ -16,18 +16,15 @@ const maxAskedBytes = 1 << 20
 // askActivityToEnd notes a request in the row of its activity. The leader makes the outcome. A request changes nothing
 // if the outcome is stored already, or if it is not the first.
 func askActivityToEnd(s Store, a Address, b *history.TaskCancelRequested, now time.Time, fx *Effects) error {
-	value, err := s.Get(a.ActivityKey(b.TaskID))
-	if err != nil || value == nil {
+	row, err := ReadActivity(s, a, b.TaskID)
+	if err != nil || row == nil || row.Canceled {
 		return err
 	}
-	row, err := DecodeActivity(value)
-	if err != nil || row.Canceled {
-		return err
-	}
+	size := len(row.Encode())
 	fx.Armed = append(fx.Armed, row.update(s, a, b.TaskID, func() {
 		row.Canceled, row.CancelReason = true, history.BriefReason(b.Reason)
 		row.NextAttempt, row.StartBy, row.CloseBy = time.Time{}, time.Time{}, rows.NormalTime(now.Add(b.Grace))
-		if fx.askedBytes += len(value) + len(row.CancelReason); fx.askedBytes > maxAskedBytes {
+		if fx.askedBytes += size + len(row.CancelReason); fx.askedBytes > maxAskedBytes {
 			row.CancelReason, row.LastFailure, row.Attempts, row.Retry, row.Panic = "", "", nil, nil, nil
 		}
 	})...)

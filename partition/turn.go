@@ -47,6 +47,8 @@ type Turn struct {
 	KeepExecutions int
 	// NotesQuiet is set if the code of the episode lacks recorded steps.
 	NotesQuiet bool
+	// Compact makes an execution compact if this is its first turn; see steps.go. It needs [CompactLevel].
+	Compact bool
 	// Secret is that of the cluster, for the seed of the next execution.
 	Secret history.Secret
 	// Overtaken is the [history.Note].Overtaken that the episode has got.
@@ -109,7 +111,8 @@ type Effects struct {
 	resumed    bool                        // the decisions are from before a rewind or a fork
 	retries    []history.CodeRetry         // they tell which children are further tries
 	since      time.Time                   // for the rows of steps; see waitsince.go
-	kept       *keptSearch                 // nil until the turn needs it
+	lone       lonePlan
+	kept       *keptSearch // nil until the turn needs it
 
 	otherReplies []history.PlannedStep // the first that differ from those before a rewind
 }
@@ -123,6 +126,8 @@ type Task struct {
 
 // ApplyTurn records a turn whose episode is valid, and changes the record.
 func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
+	r.compact = r.compact || t.Compact && r.Episodes == 0 && r.HistoryOf == ""
+	before := progressOf(r)
 	r.Worker, r.UntriedIn = cmp.Or(t.Episode.Worker, r.Worker), 0
 	noteRelease(r, t)
 	r.noteHome(t)
@@ -165,7 +170,8 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		return fx, err
 	}
 
-	if err := takeMessages(s, a, r, t.Messages); err != nil {
+	step, isStep := asPlainStep(fx.Row, events)
+	if err := takeTurn(s, a, r, t, step, &fx); err != nil {
 		return fx, err
 	}
 	if err := noteUnseenUpdates(s, a, r, t, &fx); err != nil {
@@ -230,6 +236,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		storeFirst(s, a, r, []*InboxMessage{fx.EndOfPause}, rows.UnsplitBytes)
 	}
 	setReady(s, a, r)
+	if isStep {
+		return fx, writeAfterStep(s, a, r, before, step)
+	}
 	return fx, writeRecord(s, a, r)
 }
 

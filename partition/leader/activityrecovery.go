@@ -139,11 +139,7 @@ func (rc *activityRecovery) adopt(id contract.AttemptID) error {
 
 // pendingRow reads the row of a pending activity; nil: there is none.
 func (ac *activities) pendingRow(in *loadedInstance, taskID int32) (*partition.Activity, error) {
-	value, err := ac.state.Get(in.addr.ActivityKey(taskID))
-	if err != nil || value == nil {
-		return nil, err
-	}
-	return partition.DecodeActivity(value)
+	return partition.ReadActivity(&ac.state, in.addr, taskID)
 }
 
 // due: pending activities are read when the survey is over, when an instance was resumed, and to find repaired ones.
@@ -191,11 +187,7 @@ func (rc *activityRecovery) readPending(from, to []byte, visit func(partition.Ad
 	}
 	var rows []pending
 	next, err = rc.state.Page(from, to, func(key, value []byte) (bool, error) {
-		addr, id, err := partition.ParseActivityKey(key)
-		if err != nil {
-			return false, err
-		}
-		row, err := partition.DecodeActivity(value)
+		addr, id, row, err := partition.ActivityOfRow(&rc.state, key, value)
 		if err == nil && !rc.skipsHub(addr.Hub) {
 			rows = append(rows, pending{addr, id, row})
 		}

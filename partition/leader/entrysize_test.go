@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"crypto/rand"
 	"fmt"
 	"strings"
 	"testing"
@@ -135,7 +136,9 @@ func TestMessagesOfManyFitIntoEntries(t *testing.T) {
 		s.executor.slow["seq"] = make(chan struct{})
 		recorded := 0
 		for _, task := range s.nodes.given {
-			s.leader.Complete(contract.ActivityResult{Attempt: task.Attempt, Result: make(history.Payload, 1000)}, func(err error) {
+			result := make(history.Payload, 1000)
+			_, _ = rand.Read(result) // so that it cannot be packed; never fails
+			s.leader.Complete(contract.ActivityResult{Attempt: task.Attempt, Result: result}, func(err error) {
 				if err != nil {
 					t.Errorf("a result: %v", err)
 				}

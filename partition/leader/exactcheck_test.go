@@ -78,6 +78,16 @@ func (w *world) checkRow(p uint32, key, value []byte) {
 	}
 }
 
+// noteActivities is called with the key of each committed row of a history, because a lone activity has no key of its own.
+func (w *world) noteActivities(key []byte) {
+	addr, _, err := partition.ParseAddress(key)
+	w.must(err)
+	w.must(partition.ReadActivities(w.state(), addr, func(id int32, _ *partition.Activity) bool {
+		w.ledger.written[string(addr.ActivityKey(id))] = true
+		return true
+	}))
+}
+
 func (w *world) checkAcknowledged(q request) {
 	addr := exactAddress(q.instance.ID)
 	if _, ok := q.command.(*purgeCommand); ok {
@@ -119,7 +129,7 @@ func (w *world) checkDispatched(task contract.ActivityTask) {
 
 func (w *world) checkRecorded(task contract.ActivityTask, r contract.ActivityResult) {
 	id := task.Attempt
-	pending, err := w.state().Get(exactAddress(id.Instance).ActivityKey(id.TaskID))
+	pending, err := partition.ReadActivity(w.state(), exactAddress(id.Instance), id.TaskID)
 	w.must(err)
 	w.require(pending == nil, afterCommit, "the result of %s was acknowledged", describeAttempt(id))
 	w.checkResult(resultKey(id.Instance, string(task.Input)), string(r.Result))

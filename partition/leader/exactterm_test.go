@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
 )
 
 // term is one leadership in the exact simulation. It does what [Leader.Run] does, and is the leader's transport.
@@ -228,6 +229,7 @@ func (w *world) commit(by *term, batch []byte) {
 	var proposed pebble.Batch
 	w.must(proposed.SetRepr(batch))
 	b := w.db.NewBatch()
+	var stepped [][]byte
 	for r := proposed.Reader(); ; {
 		kind, key, value, ok, err := r.Next()
 		w.must(err)
@@ -239,6 +241,9 @@ func (w *world) commit(by *term, batch []byte) {
 		case w.bug.loses != nil && w.bug.loses(kind, key):
 		case kind == pebble.InternalKeyKindSet:
 			w.checkRow(by.partition, key, value)
+			if tableOfKey(key) == partition.TableHistory {
+				stepped = append(stepped, key)
+			}
 			w.must(b.Set(key, value, nil))
 		case kind == pebble.InternalKeyKindDelete:
 			w.must(b.Delete(key, nil))
@@ -249,4 +254,7 @@ func (w *world) commit(by *term, batch []byte) {
 		}
 	}
 	w.must(errors.Join(b.Commit(pebble.NoSync), b.Close()))
+	for _, key := range stepped {
+		w.noteActivities(key)
+	}
 }

@@ -76,17 +76,13 @@ func (rd *readers) refuseRaise(rec *partition.Record, name string) error {
 }
 
 func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec *partition.Record, task int32, f *api.Forecast) error {
-	value, err := s.Get(addr.ActivityKey(task))
+	row, err := partition.ReadActivity(s, addr, task)
 	if err != nil {
 		return err
 	}
-	if value == nil {
+	if row == nil {
 		f.Obstacle = fmt.Sprintf("task %d is not a pending activity; it may have ended", task)
 		return nil
-	}
-	row, err := partition.DecodeActivity(value)
-	if err != nil {
-		return err
 	}
 	f.Activity = history.Cause{Kind: history.WaitsForActivity, Task: &task}
 	rd.describeActivity(addr, &f.Activity, row)

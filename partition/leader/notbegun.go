@@ -152,15 +152,13 @@ func (wn *waitNotes) writeNote(t taskRef) error {
 		return wn.noteUntried(t.InstanceRef)
 	}
 	addr := partition.NewAddress(wn.cfg.Partition, t.Hub, t.ID)
-	value, err := wn.state.Get(addr.ActivityKey(t.task))
-	if err != nil || value == nil {
+	row, err := partition.ReadActivity(&wn.state, addr, t.task)
+	if err != nil || row == nil {
 		return err
 	}
-	a := &attempt{}
+	a := &attempt{row: row}
 	if in := wn.instances.loaded[t.InstanceRef]; in != nil && in.attempts[t.task] != nil {
 		a = in.attempts[t.task]
-	} else if a.row, err = partition.DecodeActivity(value); err != nil {
-		return err
 	}
 	if wn.needsNote(a) {
 		partition.RecordWaits(&wn.state, addr, t.task, a.row, wn.epoch, true)

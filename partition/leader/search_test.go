@@ -23,12 +23,12 @@ type recorded struct {
 // readRecorded reads all orchestrations from their records, newest first.
 func readRecorded(t *testing.T, state partition.Reader) (all []recorded) {
 	from, to := partition.TableRange(7, partition.TableInstances)
-	err := partition.Scan(state, from, to, func(key, value []byte) (bool, error) {
+	err := partition.Scan(state, from, to, func(key, _ []byte) (bool, error) {
 		a, _, err := partition.ParseAddress(key)
 		if err != nil {
 			return false, err
 		}
-		rec, err := partition.DecodeRecord(value)
+		rec, err := partition.ReadRecord(state, a)
 		if err != nil || rec.Entity != nil {
 			return err == nil, err
 		}

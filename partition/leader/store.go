@@ -56,7 +56,14 @@ func (v *view) Delete(key []byte) {
 	v.touch(key)
 	v.unbound.wrote(key, -1)
 	v.DeleteIn(&v.open.Writes, key)
-	if v.activityDeleted != nil && partition.TableOf(key) == partition.TableActivities {
+	if partition.TableOf(key) == partition.TableActivities {
+		v.ActivityEnded(key)
+	}
+}
+
+// ActivityEnded implements partition.ActivityWatcher.
+func (v *view) ActivityEnded(key []byte) {
+	if v.activityDeleted != nil {
 		v.activityDeleted(key)
 	}
 }

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,6 +124,7 @@ type story struct {
 	mounted   chan struct{} // closed when the archive "remote" answers
 	limits    Limits
 	maxEntry  int   // bytes; 0: any
+	level     int   // of the formats; 0: the newest
 	streamMax int64 // bytes; 0: the default
 	shown     shown
 	// oversized are instances whose turns were too large for the log. The next leader needs
@@ -232,6 +234,7 @@ func (s *story) lead() {
 		Hub:   s.settings, DeletedHubs: s.deletedHubs, Archive: s.archive, ShortestEntityStay: func() time.Duration { return s.hub.Load().Retain.Entities },
 		AskToEnd: s.askToEnd, TraceFunctions: s.traceFunctions,
 		Hold: s.holdState, Spans: s.span, MaxEntryBytes: s.maxEntry, Oversized: s.oversized, StreamBytes: s.streamMax,
+		FormatLevel: func() int { return cmp.Or(s.level, history.NewestLevel) },
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	s.stop, s.ended = cancel, make(chan struct{})

@@ -75,7 +75,7 @@ func (s *story) setLimits(c storyCommand) {
 		LaneMessages: c.number("lane-messages"), LaneStarts: c.number("lane-starts"),
 		Watchers: c.number("watchers"), InFlight: storyInFlight,
 	}
-	s.maxEntry, s.streamMax = c.number("max-entry"), int64(c.number("stream-bytes"))
+	s.level, s.maxEntry, s.streamMax = c.number("level"), c.number("max-entry"), int64(c.number("stream-bytes"))
 }
 
 // takeOver starts the next leader.

@@ -86,13 +86,12 @@ func (ac *activities) checkHeld() error {
 	ac.suspects.nextCheck = ac.uptime + heldCheckPause
 	for _, h := range ac.readers.held.list() {
 		addr := partition.NewAddress(h.id.Partition, h.Hub, h.Instance)
-		value, err := ac.state.Get(addr.ActivityKey(h.id.TaskID))
-		row := &partition.Activity{}
-		if err == nil && value != nil {
-			row, err = partition.DecodeActivity(value)
-		}
+		row, err := partition.ReadActivity(&ac.state, addr, h.id.TaskID)
 		if err != nil {
 			return err
+		}
+		if row == nil {
+			row = &partition.Activity{}
 		}
 		s := suspectOf(h.id, row, row.Losses.Level)
 		switch {

@@ -82,7 +82,7 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	}
 	in.extraTurn, t.LostUntil = false, ep.lostUntil(in.record, t)
 	t.OnlyVersion = in.record.Status == history.Pending && in.record.NeedsVersion() && contract.GivesVersion(t.Episode)
-	t.Payloads = &in.payloads
+	t.Payloads, t.Compact = &in.payloads, ep.cfg.formatLevel() >= partition.CompactLevel
 	if err := ep.instances.keepSkipped(in, t); err != nil {
 		return fx, err
 	}

@@ -335,9 +335,8 @@ func (wa *waitingAttempts) readWaiting(key []byte) (addr partition.Address, task
 	if addr, taskID, err = partition.ParseActivityKey(key); err != nil {
 		return addr, taskID, nil, err
 	}
-	value, err := wa.state.Get(key)
-	if err == nil {
-		row, err = partition.DecodeActivity(value)
+	if row, err = partition.ReadActivity(&wa.state, addr, taskID); err == nil && row == nil {
+		err = errors.New("it is not pending")
 	}
 	if err != nil {
 		err = fmt.Errorf("read waiting activity %d of %s: %w", taskID, addr, err)

@@ -36,6 +36,12 @@ const (
 	margin = 0.06
 )
 
+// limits are what a count must never exceed, whatever is recorded.
+var limits = record{
+	{"embedded/W1", "log-bytes-a-turn"}: 550,
+	{"worker/W1", "log-bytes-a-turn"}:   550,
+}
+
 // count is a figure of a workload.
 type count struct {
 	name  string
@@ -170,7 +176,9 @@ func (r record) compare(t *testing.T, test string, counts []count) {
 		key := [2]string{test, c.name}
 		recorded, known := r[key]
 		table += fmt.Sprintf("\n%-28s %12.2f %12.2f", c.name, c.value, recorded)
-		switch {
+		switch limit, limited := limits[key]; {
+		case limited && c.value > limit:
+			t.Errorf("%s is %.2f; at most %.0f are allowed", c.name, c.value, limit)
 		case *rewrite:
 			r[key] = c.value
 		case !known:

@@ -120,6 +120,9 @@ func (r *Joiner) Add(key, value []byte) (row, data []byte, pieces int, err error
 	if len(key) < 2 || len(value) < PieceHeader {
 		return nil, nil, 0, fmt.Errorf("%w: piece of a row with %d bytes", pack.ErrMalformed, len(value))
 	}
+	if value, err = Unpack(value); err != nil {
+		return nil, nil, 0, err
+	}
 	if value[0] != Version || value[1] != Flags {
 		return nil, nil, 0, fmt.Errorf("row has version %d and flags %#x; this program knows version %d", value[0], value[1], Version)
 	}
@@ -180,6 +183,9 @@ func ReadPart(r Reader, row []byte, length, from, to int) ([]byte, error) {
 	part := make([]byte, 0, to-from)
 	for n := from / piece; n*piece < to; n++ {
 		value, err := r.Get(PieceKey(row, n))
+		if err == nil {
+			value, err = Unpack(value)
+		}
 		if err != nil {
 			return nil, err
 		}
