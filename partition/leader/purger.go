@@ -64,7 +64,7 @@ func (p *purger) step() error {
 	for n := 0; n < purgedAtOnce && len(p.queue) > 0 && p.queue[0].read && !p.logBusy(); n++ {
 		next := p.queue[0]
 		p.queue[0], p.queue = nil, p.queue[1:]
-		if key := string(next.addr.RecordKey()); p.state.untouched[key] && p.atRest(next.addr) {
+		if key := string(next.addr.RecordKey()); p.state.untouched[key] && p.atRest(next.addr) && !next.mayHaveStepped() {
 			delete(p.state.untouched, key)
 			p.instances.prepared = next
 		}
@@ -78,6 +78,11 @@ func (p *purger) step() error {
 		}
 	}
 	return nil
+}
+
+// mayHaveStepped reports whether the record is that of an open run, whose turns do not always write it.
+func (p *pendingPurge) mayHaveStepped() bool {
+	return p.record != nil && p.record.Entity == nil && !p.record.Status.Ended()
 }
 
 // atRest reports whether the loop has nothing of an instance that is not written.

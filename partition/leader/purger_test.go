@@ -66,13 +66,13 @@ func (n *brokenNodes) Dispatch(task contract.ActivityTask) bool {
 	return true
 }
 
-func withPurgeRig(t *testing.T, test func(*purgeRig)) {
+func withPurgeRig(t *testing.T, test func(*purgeRig), changes ...func(*Config)) {
 	synctest.Test(t, func(t *testing.T) {
 		db := openState(t)
 		r := &purgeRig{Reader: db, t: t}
 		r.settings.Store(&history.HubSettings{})
 		nodes := &brokenNodes{}
-		r.Leader = New(Config{
+		cfg := Config{
 			Partition: 7, Log: stateLog{newFakeLog(db, 1), r}, Executor: newFakeExecutor(), Entities: newFakeEntities(), Dispatcher: nodes,
 			Hub:                func(history.TaskHub) history.HubSettings { return *r.settings.Load() },
 			ShortestEntityStay: func() time.Duration { return r.settings.Load().Retain.Entities },
@@ -89,7 +89,11 @@ func withPurgeRig(t *testing.T, test func(*purgeRig)) {
 				time.Sleep(time.Duration(len(all)) * 5 * time.Millisecond) // it reads them one by one
 				return nil
 			},
-		})
+		}
+		for _, change := range changes {
+			change(&cfg)
+		}
+		r.Leader = New(cfg)
 		nodes.leader = r.Leader
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
@@ -241,6 +245,53 @@ func TestChangeBetweenPlanAndPurge(t *testing.T) {
 			})
 		})
 	}
+}
+
+// rationedNodes complete as many activities as they have room for.
+type rationedNodes struct {
+	instantNodes
+	room atomic.Int64
+}
+
+func (n *rationedNodes) HasRoom(history.Work, *history.TaskOptions, int) bool {
+	return n.room.Load() > 0
+}
+
+func (n *rationedNodes) Dispatch(task contract.ActivityTask) bool {
+	if n.room.Load() <= 0 {
+		return false
+	}
+	n.room.Add(-1)
+	return n.instantNodes.Dispatch(task)
+}
+
+// A plain step does not write the record, so the purger cannot see that the one that it has read is old.
+func TestStepBetweenPlanAndPurge(t *testing.T) {
+	nodes, runs := &rationedNodes{}, []string{"a", "b", "c"}
+	withPurgeRig(t, func(r *purgeRig) {
+		nodes.leader = r.Leader
+		allow := func(attempts int) {
+			nodes.room.Store(int64(attempts))
+			r.CapacityFreed()
+			time.Sleep(time.Second) // virtual time
+		}
+		for _, id := range runs {
+			r.start(id, "seq:3", "x")
+		}
+		r.pass(time.Second)
+		r.meanwhile = func() { allow(len(runs)) }
+		r.countdown.Store(1)
+		_, err := r.Purge(r.t.Context(), api.PurgeRequest{Instance: ref("a"), Identity: api.RequestIdentity{ID: "r", Sent: time.Now(), ByActivity: true}})
+		if err == nil || r.countdown.Load() > 0 || nodes.room.Load() > 0 {
+			r.t.Errorf("the purge: %v; snapshots until the steps: %d; steps left: %d", err, r.countdown.Load(), nodes.room.Load())
+		}
+		allow(100)
+		for _, id := range runs {
+			if in, err := r.Status(r.t.Context(), api.StatusRequest{Instance: ref(id)}); err != nil || in.Status != history.Completed || in.HistoryEvents != 12 {
+				r.t.Errorf("%s is %v with %d events: %v", id, in.Status, in.HistoryEvents, err)
+			}
+		}
+	}, func(c *Config) { c.Dispatcher, c.Limits.Attempts, c.Limits.Instances = nodes, 1, 1 })
 }
 
 func TestManyEntitiesExpire(t *testing.T) {
