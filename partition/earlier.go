@@ -67,8 +67,7 @@ func retireHistory(s Store, a Address, r *Record, t Turn, next *checks) (stay []
 }
 
 // trimEarlier deletes all executions but those with steps to check, the newest replaced that a rewind or a restart has
-// replaced, and the newest keep of the others. If the rest is too large, those with steps go last. A caller can choose
-// the ID of an execution, so one may be in the way of the present one.
+// replaced, and the newest keep of the others. If the rest is too large, those with steps go last.
 func trimEarlier(s Store, a Address, all []Earlier, keep, replaced int, c *checks, present history.ExecutionID) (stay []Earlier, err error) {
 	var gone []Earlier
 	for _, e := range slices.Backward(all) {
@@ -76,7 +75,7 @@ func trimEarlier(s Store, a Address, all []Earlier, keep, replaced int, c *check
 		if e.ReplacedBy != "" {
 			room = &replaced
 		}
-		if *room--; (*room >= 0 || c.needs(e.ID)) && e.record().historyOwner() != present && e.ID != present {
+		if *room--; (*room >= 0 || c.needs(e.ID)) && !e.isInTheWayOf(present) {
 			stay = append(stay, e)
 		} else {
 			gone = append(gone, e)
@@ -95,6 +94,13 @@ func trimEarlier(s Store, a Address, all []Earlier, keep, replaced int, c *check
 		}
 	}
 	return stay, nil
+}
+
+// isInTheWayOf reports whether an execution has the same ID, or may store its history under the same keys. That can
+// happen because a caller can choose the ID.
+func (e Earlier) isInTheWayOf(present history.ExecutionID) bool {
+	name := e.record().StoredAs()
+	return e.ID == present || name == present || name == shortName(present)
 }
 
 // ReplaceInstance is [DeleteInstance] for a run that the new record r replaces. r gets the executions whose steps to

@@ -29,7 +29,7 @@ const CompactLevel = 8
 const maxStepsBehind = 7
 
 // shortName returns what stands for a compact execution in the keys of its history. It only has to differ from the few
-// other histories of the same instance. It is stored, so it must never change.
+// other histories of the same instance; see [Earlier.isInTheWayOf]. It is stored, so it must never change.
 func shortName(e history.ExecutionID) history.ExecutionID {
 	var sum [8]byte
 	var name [11]byte

@@ -210,6 +210,26 @@ func TestOnlyNewExecutionsAreCompact(t *testing.T) {
 	}
 }
 
+// TestHistoriesShareNoKeys restarts a run with an ID that its caller has chosen. The old history must go if it has the same name.
+func TestHistoriesShareNoKeys(t *testing.T) {
+	for id, earlier := range map[history.ExecutionID]int{"other": 1, longExecution: 0, shortName(longExecution): 0} {
+		g := newStepper(t, true)
+		g.step("b", "1")
+		g.step("c", "1")
+		g.turn(resultOf(g.r.LastID, "1"), nil, &history.ExecutionCompleted{Status: history.Completed})
+		old, started := g.r, &history.ExecutionStarted{Name: "order", ExecutionID: id}
+		g.r = NewRecord(started, g.now)
+		g.r.Listing = ToBeListed
+		g.must(RestartInstance(g.s, anAddress, old, g.r))
+		g.turn([]*InboxMessage{{Event: event(started)}}, nil, &history.TaskScheduled{Name: "a"})
+		r, err := ReadRecord(g.s, anAddress)
+		g.must(err)
+		if ids, _ := g.pending(); len(r.Earlier) != earlier || r.Episodes != 1 || !slices.Equal(ids, []int32{0}) {
+			t.Errorf("%s has %d earlier executions, %d episodes and the activities %v; want %d, 1 and [0]", id, len(r.Earlier), r.Episodes, ids, earlier)
+		}
+	}
+}
+
 // TestCompactGolden reads stored rows of a run that is two steps behind, and compares them with what is written now. How
 // a row is packed depends on the processor, so the test never rewrites a row that it can read.
 func TestCompactGolden(t *testing.T) {
