@@ -50,6 +50,7 @@ var forbidden = []struct {
 		"math/rand/v2":           "ExpFloat64 Float* Int* N NormFloat64 Perm Shuffle Uint*",
 		"crypto/rand":            "*",
 		"hash/maphash":           "MakeSeed",
+		"uuid":                   "New*",
 		"github.com/google/uuid": "New NewString NewRandom NewUUID NewV6 NewV7",
 	}},
 	{network, names{
@@ -110,7 +111,7 @@ var writers = map[int]names{
 		"slices":        "Reverse Sort SortFunc SortStableFunc",
 		"sort":          "Float64s Ints Slice SliceStable Sort Stable Strings",
 	},
-	1: {"encoding/json": "Unmarshal"},
+	1: {"encoding/json": "Unmarshal", "encoding/json/v2": "Unmarshal UnmarshalDecode UnmarshalRead"},
 }
 
 var (

@@ -5,6 +5,7 @@ import (
 	oldrand "math/rand"
 	"math/rand/v2"
 	"time"
+	standard "uuid"
 
 	"github.com/google/uuid"
 
@@ -18,6 +19,7 @@ func random(o *reprise.Orchestration) {
 	_ = oldrand.Intn(6)                      // want `random numbers: rand.Intn`
 	_ = secret.Text()                        // want `random numbers: rand.Text`
 	_ = uuid.NewString()                     // want `random numbers: uuid.NewString`
+	_ = standard.NewV7()                     // want `random numbers: uuid.NewV7`
 	_ = dice.IntN(6)                         // want `random numbers: shared generator wrong.dice`
 	_ = oldrand.NewSource(time.Now().Unix()) // want `clock`
 }
