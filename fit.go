@@ -166,7 +166,7 @@ func checkEncoded(s codecs.Scope, what string, v any, data history.Payload) erro
 	if v == nil || s.Unseen || what == customStatus || isCustom(s.Codec) {
 		return nil
 	}
-	texts := data.Encrypted() || bytes.Contains(data, []byte(`\ufffd`)) // only a byte that is not UTF-8 is escaped so
+	texts := data.Encrypted() || bytes.Contains(data, []byte("\uFFFD")) // JSON writes that for a byte that is not UTF-8
 	err := fields.PlanOf(reflect.TypeOf(v)).Lost(reflect.ValueOf(v), texts)
 	if err == nil || belongsToReprise(what) {
 		return nil

@@ -129,5 +129,5 @@ func wrongType(e *json.UnmarshalTypeError) error {
 	if e.Field == "" {
 		return fmt.Errorf("want %s, not %.100s", want, e.Value)
 	}
-	return fmt.Errorf("in %s: want %s, not %.100s", e.Field[strings.LastIndex(e.Field, ".")+1:], want, e.Value)
+	return fmt.Errorf("in %.100s: want %s, not %.100s", e.Field, want, e.Value)
 }

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 const (
@@ -21,13 +22,7 @@ const (
 )
 
 // Encode returns the JSON of a request or an answer.
-func Encode(message any) ([]byte, error) {
-	var out bytes.Buffer
-	e := json.NewEncoder(&out)
-	e.SetEscapeHTML(false) // it would change the bytes of a [Value]
-	err := e.Encode(message)
-	return bytes.TrimSuffix(out.Bytes(), []byte("\n")), err
-}
+func Encode(message any) ([]byte, error) { return jsonrules.MarshalVerbatim(message) }
 
 // MaxRequestBytes returns how large the JSON of a request may be.
 func (o *Operation) MaxRequestBytes() int {

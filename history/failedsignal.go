@@ -1,11 +1,12 @@
 package history
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // Unhandled is something that the cluster has accepted, and that no code has dealt with. It stays until somebody
@@ -41,11 +42,7 @@ type unhandledFields Unhandled
 
 // MarshalJSON writes the input as a [JSONPayload].
 func (f Unhandled) MarshalJSON() ([]byte, error) {
-	var out bytes.Buffer
-	e := json.NewEncoder(&out)
-	e.SetEscapeHTML(false) // it would change the bytes of the input
-	err := e.Encode(unhandledJSON{unhandledFields(f), JSONPayload(f.Input)})
-	return out.Bytes(), err
+	return jsonrules.MarshalVerbatim(unhandledJSON{unhandledFields(f), JSONPayload(f.Input)})
 }
 
 // UnmarshalJSON reads what MarshalJSON wrote.

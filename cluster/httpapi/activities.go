@@ -70,7 +70,7 @@ func (c *call) bodyWithToken(body any, text *string) (token history.AttemptToken
 		err = decoder.Decode(body)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return token, invalid("the body has a wrong %s at %q", history.Shorten(wrong.Value, 40), "."+wrong.Field)
+		return token, invalid("the body has a wrong %s at %q", history.Shorten(wrong.Value, 40), history.Shorten("."+wrong.Field, 100))
 	} else if err != nil {
 		return token, invalid("read the body: %s", history.Shorten(err.Error(), 60))
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/jsonrules"
 	"github.com/reprise-run/reprise/internal/longjson"
 	"github.com/reprise-run/reprise/internal/streamhttp"
 )
@@ -98,14 +99,15 @@ func encodeBody(to *bytes.Buffer, body any) error {
 	if raw, ok := body.(json.RawMessage); ok {
 		text, ready = longjson.Compact(raw, 0)
 	}
-	if ready {
-		to.Grow(len(text) + 1)
-		to.Write(text)
-		return to.WriteByte('\n')
+	if !ready {
+		var err error
+		if text, err = jsonrules.MarshalVerbatim(body); err != nil { // people copy URLs with &
+			return err
+		}
 	}
-	encoder := json.NewEncoder(to)
-	encoder.SetEscapeHTML(false) // people copy URLs with &
-	return encoder.Encode(body)
+	to.Grow(len(text) + 1)
+	to.Write(text)
+	return to.WriteByte('\n')
 }
 
 // textPayload returns a text as a JSON string. An empty text is no payload.

@@ -7,7 +7,10 @@ import (
 	"hash/fnv"
 	"io"
 	"reflect"
+	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // Shape describes a type in a way that is the same in each build.
@@ -31,7 +34,7 @@ func ShapeOf(t reflect.Type) (s Shape) {
 	h, seen := io.MultiWriter(named, layout), map[reflect.Type]int{reflect.TypeFor[time.Time](): 1}
 	var walk func(reflect.Type)
 	walk = func(t reflect.Type) {
-		fmt.Fprintln(named, t.Kind(), t.Name())
+		fmt.Fprintln(named, t.Kind(), storedName(t))
 		if fmt.Fprintln(layout, t.Kind(), seen[t]); seen[t] > 0 {
 			return
 		}
@@ -42,6 +45,7 @@ func ShapeOf(t reflect.Type) (s Shape) {
 				s.Decodes = true
 			}
 		}
+		s.Decodes = s.Decodes || jsonrules.Decodes(reflect.PointerTo(t)) // a further method must not change the hashes
 		switch t.Kind() {
 		case reflect.Map:
 			walk(t.Key())
@@ -60,7 +64,7 @@ func ShapeOf(t reflect.Type) (s Shape) {
 				}
 			}
 			if hidden {
-				fmt.Fprintln(layout, t.Name())
+				fmt.Fprintln(layout, storedName(t))
 			}
 			fmt.Fprintln(h)
 		}
@@ -68,4 +72,12 @@ func ShapeOf(t reflect.Type) (s Shape) {
 	walk(t)
 	s.Hash, s.Layout = named.Sum64(), layout.Sum64()
 	return s
+}
+
+// storedName returns the name that a type had before Go 1.27 made json.RawMessage an alias.
+func storedName(t reflect.Type) string {
+	if t == reflect.TypeFor[json.RawMessage]() {
+		return "RawMessage"
+	}
+	return strings.ReplaceAll(t.Name(), "encoding/json/jsontext.Value", "encoding/json.RawMessage") // as a type argument
 }

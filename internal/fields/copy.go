@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"time"
 	"unicode/utf8"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // Copy returns what a value becomes if it is encoded as JSON, decoded, and passed to [Plan.MakeExact]. It is several
@@ -199,10 +201,7 @@ type zeroer interface{ IsZero() bool }
 // isOddType reports whether encoding/json refuses a type, or has rules for it that [Plan.Copy] does not follow. It does
 // not look at the parts.
 func isOddType(t reflect.Type) bool {
-	// If encoding/json is built on its version 2, it also calls these methods.
-	_, encodes := reflect.PointerTo(t).MethodByName("MarshalJSONTo")
-	_, decodes := reflect.PointerTo(t).MethodByName("UnmarshalJSONFrom")
-	if encodes || decodes || t == reflect.TypeFor[json.Number]() {
+	if t == reflect.TypeFor[json.Number]() {
 		return true
 	}
 	switch t.Kind() {
@@ -219,9 +218,9 @@ func isOddType(t reflect.Type) bool {
 	return false
 }
 
-// isOddField is like [isOddType] for a field with the parts of its tag.
-func isOddField(f reflect.StructField, name string, options []string) bool {
-	for _, option := range options {
+// isOddField is like [isOddType] for a field with its tag.
+func isOddField(f reflect.StructField, tag jsonrules.Tag) bool {
+	for _, option := range tag.Options {
 		switch option {
 		case "omitempty", "string", "":
 		case "omitzero":
@@ -233,5 +232,5 @@ func isOddField(f reflect.StructField, name string, options []string) bool {
 			return true
 		}
 	}
-	return f.Anonymous && (f.Type.Kind() == reflect.Pointer || !f.IsExported() && name != "")
+	return f.Anonymous && (f.Type.Kind() == reflect.Pointer || !f.IsExported() && tag.Name != "")
 }

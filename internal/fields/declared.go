@@ -2,10 +2,11 @@ package fields
 
 import (
 	"cmp"
-	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // Declared is what the Go type says about a part of a value that was decoded without a type. The methods accept nil.
@@ -30,7 +31,7 @@ func (d *Declared) field(name string) (part *Declared, ignored bool) {
 	switch t := pointee(d.t); {
 	case t == nil:
 	case hasElem(t):
-		part.t, part.entry = t.Elem(), t.Kind() == reflect.Map && !reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]())
+		part.t, part.entry = t.Elem(), t.Kind() == reflect.Map && !jsonrules.DecodesJSON(reflect.PointerTo(t))
 		part.item = t.Kind() == reflect.Map || t.Kind() == reflect.Slice
 	case t.Kind() == reflect.Struct:
 		part.find(t, name, make(map[reflect.Type]bool))
@@ -45,10 +46,10 @@ func (d *Declared) find(t reflect.Type, name string, seen map[reflect.Type]bool)
 		if names, ok := strings.CutPrefix(f.Tag.Get("reprise"), "ignore="); ok {
 			d.ignored = append(d.ignored, strings.Split(names, ",")...)
 		}
-		inJSON, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if inner := pointee(f.Type); f.Anonymous && inJSON == "" && inner.Kind() == reflect.Struct && !seen[inner] {
+		tag := jsonrules.TagOf(f)
+		if inner := pointee(f.Type); tag.Embeds && !seen[inner] {
 			d.find(inner, name, seen)
-		} else if f.IsExported() && inJSON != "-" && strings.EqualFold(cmp.Or(inJSON, f.Name), name) {
+		} else if f.IsExported() && !tag.Skip && !tag.Rest && strings.EqualFold(cmp.Or(tag.Name, f.Name), name) {
 			d.t, d.decoded = f.Type, true
 		} else if d.custom && strings.Contains(f.Tag.Get("protobuf")+",", ",json="+name+",") {
 			d.t, d.decoded = f.Type, true
@@ -59,7 +60,7 @@ func (d *Declared) find(t reflect.Type, name string, seen map[reflect.Type]bool)
 }
 
 func (d *Declared) isPlainArray() bool {
-	return d.t != nil && d.t.Kind() == reflect.Array && !d.custom && !marshals(reflect.PointerTo(d.t))
+	return d.t != nil && d.t.Kind() == reflect.Array && !d.custom && !jsonrules.Encodes(reflect.PointerTo(d.t))
 }
 
 func pointee(t reflect.Type) reflect.Type {

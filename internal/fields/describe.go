@@ -2,18 +2,17 @@ package fields
 
 import (
 	"cmp"
-	"encoding"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // The descriptions of a type that takes all, and of one that takes nothing.
@@ -58,10 +57,9 @@ func (s *sampler) of(t reflect.Type) any {
 		return "?"
 	case t == reflect.TypeFor[time.Time]():
 		return "s"
-	case s.open[t], s.parts > maxParts, t == reflect.TypeFor[json.Number](), p.Implements(reflect.TypeFor[json.Unmarshaler]()),
-		p.Implements(reflect.TypeFor[json.Marshaler]()):
+	case s.open[t], s.parts > maxParts, t == reflect.TypeFor[json.Number](), jsonrules.DecodesJSON(p), jsonrules.EncodesJSON(p):
 		return opaque(t)
-	case p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()), t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+	case jsonrules.Decodes(p), t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
 		return "s"
 	}
 	s.open[t] = true
@@ -81,35 +79,39 @@ func (s *sampler) of(t reflect.Type) any {
 		return []any{s.of(t.Elem())}
 	case k == reflect.Map:
 		return map[string]any{"*": s.of(t.Elem())}
-	case k == reflect.Struct:
+	case k == reflect.Struct && !hasRest(t):
 		return s.fields(t)
 	}
 	return opaque(t)
+}
+
+// hasRest reports whether a struct takes fields of any name.
+func hasRest(t reflect.Type) bool {
+	return slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return jsonrules.TagOf(f).Rest })
 }
 
 // fields returns the fields of a struct under their names in JSON.
 func (s *sampler) fields(t reflect.Type) map[string]any {
 	all := make(map[string]any)
 	for f := range t.Fields() {
-		tag := f.Tag.Get("json")
-		name, options, _ := strings.Cut(tag, ",")
-		embeds := f.Anonymous && (f.Type.Kind() == reflect.Struct || f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct)
+		tag := jsonrules.TagOf(f)
+		name := cmp.Or(tag.Name, f.Name)
 		if s.anyCodec && f.IsExported() {
-			for _, other := range otherNames(f, cmp.Or(name, f.Name)) {
+			for _, other := range otherNames(f, name) {
 				all[other] = s.of(f.Type)
 			}
 		}
-		if tag == "-" || !f.IsExported() && !embeds {
+		if tag.Skip || !f.IsExported() && !(f.Anonymous && isStruct(f.Type)) {
 			continue
 		}
 		sample := s.of(f.Type)
-		if inner, ok := sample.(map[string]any); ok && embeds && name == "" {
+		if inner, ok := sample.(map[string]any); ok && tag.Embeds {
 			maps.Copy(inner, all) // the outer fields hide the inner ones
 			all = inner
-		} else if slices.Contains(strings.Split(options, ","), "string") {
-			all[cmp.Or(name, f.Name)] = "s"
+		} else if tag.Has("string") {
+			all[name] = "s"
 		} else {
-			all[cmp.Or(name, f.Name)] = sample
+			all[name] = sample
 		}
 	}
 	return all

@@ -1,10 +1,10 @@
 package fields
 
 import (
-	"encoding"
-	"encoding/json"
 	"reflect"
 	"slices"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // place is a type in a value that may be addressable. Package json calls methods with a
@@ -21,7 +21,7 @@ func HiddenIn(t reflect.Type, addressable bool) reflect.Type {
 
 func hiddenIn(t reflect.Type, addressable bool, seen map[place]bool) reflect.Type {
 	at := place{t, addressable}
-	if seen[at] || marshals(t) || addressable && marshals(reflect.PointerTo(t)) {
+	if seen[at] || jsonrules.Encodes(t) || addressable && jsonrules.Encodes(reflect.PointerTo(t)) {
 		return nil
 	}
 	seen[at] = true
@@ -50,7 +50,7 @@ func hiddenIn(t reflect.Type, addressable bool, seen map[place]bool) reflect.Typ
 			hidden = hidden || f.Type.Size() > 0 && !isProtobufs(t, f.Name)
 		default:
 			exported = true
-			if f.Tag.Get("json") == "-" {
+			if jsonrules.TagOf(f).Skip {
 				continue
 			}
 			if part := hiddenIn(f.Type, addressable, seen); part != nil {
@@ -73,9 +73,4 @@ func isProtobufs(t reflect.Type, field string) bool {
 // isStruct reports whether t is a struct or a pointer to one.
 func isStruct(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct || t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct
-}
-
-// marshals reports whether the type encodes itself.
-func marshals(t reflect.Type) bool {
-	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }

@@ -3,6 +3,8 @@ package fields
 import (
 	"reflect"
 	"slices"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // Mirror returns a type with the exported fields of t, and standIn in the place of each error. t is a part of the types
@@ -12,7 +14,7 @@ func Mirror(t, standIn reflect.Type, outer ...reflect.Type) reflect.Type {
 		return standIn
 	}
 	whole := len(outer) == 0 || len(outer) == 1 && outer[0].Kind() == reflect.Pointer
-	if slices.Contains(outer, t) || !whole && (marshals(t) || marshals(reflect.PointerTo(t))) {
+	if slices.Contains(outer, t) || !whole && (jsonrules.Encodes(t) || jsonrules.Encodes(reflect.PointerTo(t))) {
 		return t
 	}
 	outer = append(outer, t)
@@ -51,7 +53,7 @@ func isErrorInterface(t reflect.Type) bool {
 // dataFields returns the exported fields of a struct, including those of embedded structs.
 func dataFields(t reflect.Type) []reflect.StructField {
 	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool {
-		return !f.IsExported() || f.Anonymous && isStruct(f.Type) && !marshals(f.Type)
+		return !f.IsExported() || f.Anonymous && isStruct(f.Type) && !jsonrules.Encodes(f.Type)
 	})
 }
 

@@ -2,6 +2,7 @@ package fields
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"reflect"
 	"strings"
@@ -35,6 +36,21 @@ func (writeOnly) MarshalJSON() ([]byte, error) { return []byte("1"), nil }
 func (ownStamps) MarshalJSON() ([]byte, error) { return []byte("1"), nil }
 func (*ownStamps) UnmarshalJSON([]byte) error  { return nil }
 
+type (
+	appendOnly struct{ N int }
+	streamed   struct{ text string }
+)
+
+func (appendOnly) AppendText(b []byte) ([]byte, error) { return append(b, 'a'), nil }
+func (s streamed) MarshalJSONTo(e *jsontext.Encoder) error {
+	return e.WriteToken(jsontext.String(s.text))
+}
+func (s *streamed) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	token, err := d.ReadToken()
+	s.text = token.String()
+	return err
+}
+
 type protoLike struct {
 	sizeCache int
 	N         int
@@ -53,6 +69,20 @@ func TestTypesThatCannotSurvive(t *testing.T) {
 			userID
 			orderID
 		}{}, "two fields ID"},
+		{appendOnly{}, "cannot decode"},
+		{struct {
+			streamed
+			Name string
+		}{}, "leave out its field Name"},
+		{struct {
+			json.Number
+			Name string
+		}{}, "leave out its field Name"},
+		{[]map[userID]int{}, "keys that JSON cannot keep"}, {map[any]int{}, "keys that JSON cannot keep"},
+		{struct {
+			ID int `json:",case:strict"`
+		}{}, "option case:strict"},
+		{streamed{}, ""}, {map[time.Time]map[float64]json.Number{}, ""},
 		{day{}, ""}, {ownStamps{}, ""}, {branch{}, ""}, {time.Time{}, ""}, {json.RawMessage{}, ""}, {&protoLike{}, ""},
 	} {
 		if err := PlanOf(reflect.TypeOf(c.v)).Problem(); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -84,7 +114,7 @@ func TestWhatEncodingLoses(t *testing.T) {
 		{branch{Name: "\xf6"}, ErrBadText},
 		{map[string]int{"\xf6": 1}, ErrBadText},
 		{branch{Name: "\ufffd"}, nil}, {[]byte{0xf6}, nil}, {shadowing{ID: 2}, nil}, {locked, nil}, {message, nil},
-		{ownStamps{Name: "\xf6", cache: 1}, nil}, {day{time.Now()}, nil}, {[]any{time.Now(), nil}, nil},
+		{streamed{"a"}, nil}, {ownStamps{Name: "\xf6", cache: 1}, nil}, {day{time.Now()}, nil}, {[]any{time.Now(), nil}, nil},
 	} {
 		if err := PlanOf(reflect.TypeOf(c.v)).Lost(reflect.ValueOf(c.v), true); !errors.Is(err, c.want) {
 			t.Errorf("%T: got %v, want %v", c.v, err, c.want)
@@ -121,6 +151,21 @@ func TestScan(t *testing.T) {
 		if got := PlanOf(reflect.TypeFor[scanned]()).Scan([]byte(text)); got != want {
 			t.Errorf("%s: got %+v, want %+v", text, got, want)
 		}
+	}
+}
+
+func TestScanFollowsTheTags(t *testing.T) {
+	type tagged struct {
+		Price int    `json:"€"`
+		User  userID `json:",embed"`
+	}
+	for text, unknown := range map[string]string{`{"€":1,"ID":1}`: "", `{"Price":1,"ID":1}`: "Price", `{"€":1,"User":{"ID":1}}`: "User"} {
+		if got := PlanOf(reflect.TypeFor[tagged]()).Scan([]byte(text)); got.Unknown != unknown || got.MayDrop != (unknown != "") {
+			t.Errorf("%s: got %+v, want the unknown field %q", text, got, unknown)
+		}
+	}
+	if got, want := Describe(reflect.TypeFor[tagged](), true), `{"ID":1,"€":1}`; got != want {
+		t.Errorf("the description is %s, want %s", got, want)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // Findings are the differences between JSON and the type into which it was decoded.
@@ -78,7 +80,7 @@ func (p *Plan) takesNull() bool {
 		return true
 	}
 	pointer := reflect.PointerTo(p.t)
-	return p.t.Size() == 0 || p.is&isOwn != 0 && (pointer.Implements(reflect.TypeFor[json.Marshaler]()) || pointer.Implements(reflect.TypeFor[json.Unmarshaler]()))
+	return p.t.Size() == 0 || p.is&isOwn != 0 && (jsonrules.EncodesJSON(pointer) || jsonrules.DecodesJSON(pointer))
 }
 
 // peek skips space and separators, and returns the next byte. At the end, that closes whatever is open.

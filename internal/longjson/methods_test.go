@@ -1,14 +1,14 @@
 package longjson
 
 import (
+	"encoding/json/jsontext"
 	"strings"
 	"testing"
 )
 
-// streamed decodes itself if encoding/json is built on its version 2. The parameter is a *jsontext.Decoder then.
 type streamed string
 
-func (*streamed) UnmarshalJSONFrom(any) error { return nil }
+func (*streamed) UnmarshalJSONFrom(d *jsontext.Decoder) error { return d.SkipValue() }
 
 func TestMethodOfVersion2SeesNoMarker(t *testing.T) {
 	if unmarshalLifted([]byte(`["`+strings.Repeat("x", longBytes)+`"]`), new([]streamed), longBytes) {

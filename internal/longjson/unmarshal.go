@@ -1,13 +1,14 @@
 package longjson
 
 import (
-	"encoding"
 	"encoding/json"
 	"reflect"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // longBytes is the length from which a string is worth lifting.
@@ -87,9 +88,7 @@ func restored(v reflect.Value, texts []string) reflect.Value {
 var (
 	plainTypes sync.Map // the results of isPlain
 
-	timeType        = reflect.TypeFor[time.Time]()
-	unmarshaler     = reflect.TypeFor[json.Unmarshaler]()
-	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
+	timeType = reflect.TypeFor[time.Time]()
 )
 
 // isPlain reports whether no part of a type decodes itself, except for times. Such code would see the markers.
@@ -107,11 +106,7 @@ func partsArePlain(t reflect.Type, seen map[reflect.Type]bool) bool {
 		return true
 	}
 	seen[t] = true
-	if p := reflect.PointerTo(t); p.Implements(unmarshaler) || p.Implements(textUnmarshaler) {
-		return false
-	}
-	// If encoding/json is built on its version 2, it also calls this method.
-	if _, has := reflect.PointerTo(t).MethodByName("UnmarshalJSONFrom"); has {
+	if jsonrules.Decodes(reflect.PointerTo(t)) {
 		return false
 	}
 	switch t.Kind() {
@@ -124,7 +119,7 @@ func partsArePlain(t reflect.Type, seen map[reflect.Type]bool) bool {
 	case reflect.Struct:
 		for f := range t.Fields() {
 			// With this option, a short string is decoded twice, and may then look like a marker.
-			if k := f.Type.Kind(); (k == reflect.String || k == reflect.Pointer) && strings.Contains(f.Tag.Get("json"), ",string") {
+			if k := f.Type.Kind(); (k == reflect.String || k == reflect.Pointer) && jsonrules.TagOf(f).Has("string") {
 				return false
 			}
 			if (f.IsExported() || f.Anonymous) && !partsArePlain(f.Type, seen) {

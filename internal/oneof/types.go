@@ -2,14 +2,14 @@ package oneof
 
 import (
 	"cmp"
-	"encoding"
-	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
 	"sync"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // The results of [In] and [fieldsOf], by type.
@@ -26,8 +26,7 @@ func In(t reflect.Type) bool {
 }
 
 func search(t reflect.Type, seen map[reflect.Type]bool) bool {
-	p := reflect.PointerTo(t)
-	if seen[t] || p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {
+	if seen[t] || jsonrules.Decodes(reflect.PointerTo(t)) {
 		return false
 	}
 	seen[t] = true
@@ -42,7 +41,7 @@ func search(t reflect.Type, seen map[reflect.Type]bool) bool {
 
 // IsSet reports whether a oneof in v has a case. Call it only for a value that encoding/json has encoded.
 func IsSet(v reflect.Value) bool {
-	if !v.IsValid() || !In(v.Type()) || v.Type().Implements(reflect.TypeFor[json.Marshaler]()) { // that may hide a cycle
+	if !v.IsValid() || !In(v.Type()) || jsonrules.EncodesJSON(v.Type()) { // that may hide a cycle
 		return false
 	}
 	switch v.Kind() {
@@ -105,17 +104,17 @@ func allFields(t reflect.Type, at []int, outer []reflect.Type) (all []field) {
 		return nil
 	}
 	for f := range t.Fields() {
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		tag := jsonrules.TagOf(f)
 		index, inner := slices.Concat(at, f.Index), f.Type
 		if inner.Kind() == reflect.Pointer {
 			inner = inner.Elem()
 		}
 		switch {
-		case f.Tag.Get("json") == "-":
-		case f.Anonymous && name == "" && inner.Kind() == reflect.Struct:
+		case tag.Skip:
+		case tag.Embeds:
 			all = append(all, allFields(inner, index, append(outer, t))...)
 		case f.IsExported():
-			all = append(all, field{cmp.Or(name, f.Name), name != "", index, f.Type, casesOf(t, f)})
+			all = append(all, field{cmp.Or(tag.Name, f.Name), tag.Name != "", index, f.Type, casesOf(t, f)})
 		}
 	}
 	return all

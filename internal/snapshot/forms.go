@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 // form says how the values of a type are copied.
@@ -51,9 +53,7 @@ func formOf(t reflect.Type) *form {
 }
 
 func encodesItself(t reflect.Type) bool {
-	return t.Implements(reflect.TypeFor[interface{ MarshalJSON() ([]byte, error) }]()) ||
-		t.Implements(reflect.TypeFor[interface{ MarshalText() ([]byte, error) }]()) ||
-		t.Implements(reflect.TypeFor[interface{ IsZero() bool }]())
+	return jsonrules.Encodes(t) || t.Implements(reflect.TypeFor[interface{ IsZero() bool }]())
 }
 
 // machinery are the packages, with those below them, whose structs refer only to what never changes or is no data.

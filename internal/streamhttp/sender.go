@@ -2,7 +2,6 @@ package streamhttp
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/jsonrules"
 )
 
 const (
@@ -72,10 +72,9 @@ func (s *sender) event(id, name string, data any) {
 		text.WriteString("id: " + id + "\n")
 	}
 	text.WriteString("event: " + name + "\ndata: ")
-	encoder := json.NewEncoder(&text) // it writes one line, whatever a payload has
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(data) // all data of this package has a JSON form
-	text.WriteString("\n")
+	line, _ := jsonrules.MarshalVerbatim(data) // all data of this package has a JSON form, and that has no line end
+	text.Write(line)
+	text.WriteString("\n\n")
 	s.write(text.String())
 }
 

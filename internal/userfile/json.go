@@ -15,7 +15,7 @@ func PlaceJSON(err error, text []byte) error {
 	if !ok {
 		return err
 	}
-	line, column := Position(text, int(syntax.Offset)-1)
+	line, column := Position(text, wrongAt(syntax, text))
 	return fmt.Errorf("line %d, column %d: %w", line, column, ExplainJSON(err, text))
 }
 
@@ -25,12 +25,11 @@ func ExplainJSON(err error, text []byte) error {
 	if !ok || syntax.Offset < 1 || syntax.Offset > int64(len(text)) || !strings.HasPrefix(err.Error(), "invalid character") {
 		return err
 	}
-	before, rest := bytes.TrimSpace(text[:syntax.Offset-1]), text[syntax.Offset-1:]
+	at := wrongAt(syntax, text)
+	before, rest := bytes.TrimSpace(text[:at]), text[at:]
 	switch c, _ := utf8.DecodeRune(rest); {
 	case c == '“' || c == '”' || c == '„' || c == '‘':
 		return fmt.Errorf(`invalid character %q (JSON needs plain quotes: ")`, c)
-	case c >= utf8.RuneSelf: // package json names only its first byte
-		return fmt.Errorf("invalid character %q", c)
 	case c == '\'':
 		return fmt.Errorf("%w (JSON needs double quotes)", err)
 	case bytes.HasPrefix(rest, []byte("```")):
@@ -41,4 +40,11 @@ func ExplainJSON(err error, text []byte) error {
 		return fmt.Errorf("%w (remove the comma before it)", err)
 	}
 	return err
+}
+
+// wrongAt returns where the last character begins that the decoder has read.
+func wrongAt(syntax *json.SyntaxError, text []byte) int {
+	read := text[:min(int(syntax.Offset), len(text))]
+	_, size := utf8.DecodeLastRune(read)
+	return len(read) - size
 }

@@ -9,7 +9,7 @@ import (
 func TestPlaceJSON(t *testing.T) {
 	for text, want := range map[string]string{
 		"[“Oslo”]":         `line 1, column 2: invalid character '“' (JSON needs plain quotes: ")`,
-		"[1,\u00a02]":      `line 1, column 4: invalid character '\u00a0'`,
+		"[1,\u00a02]":      `line 1, column 4: invalid character '\u00a0' looking for beginning of value`,
 		"{'a': 1}":         "(JSON needs double quotes)",
 		"```json\n1\n```":  "(remove this fence of Markdown)",
 		"[\n// cities\n1]": "(JSON has no comments)",
