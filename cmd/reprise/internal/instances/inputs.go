@@ -89,6 +89,15 @@ func (in *inputs) text() io.Reader {
 func (in *inputs) lines() *bufio.Scanner {
 	lines := bufio.NewScanner(in.text())
 	lines.Buffer(nil, history.MaxPayloadBytes+2)
+	searched := 0 // ScanLines alone would search a long line from its beginning after each small read
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		if !atEOF && bytes.IndexByte(data[searched:], '\n') < 0 {
+			searched = len(data)
+			return 0, nil, nil
+		}
+		searched = 0
+		return bufio.ScanLines(data, atEOF)
+	})
 	return lines
 }
 
