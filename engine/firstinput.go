@@ -124,7 +124,7 @@ func (ic *InputChecks) recallInput(body history.Body, kept *keptDecision) {
 	case replay.cursor == len(replay.recorded):
 	case replay.recorded[replay.cursor].Omitted > 0: // its release did not ask for it
 		more := int(replay.recorded[replay.cursor].Omitted) - len(computed)
-		in.Lost = in.steady && more != 0 && max(more, -more) != envelope.Overhead
+		in.Lost = in.steady && more != 0 && !envelope.MayAdd(max(more, -more))
 	default:
 		in.take(history.PayloadOf(replay.recorded[replay.cursor].Body), computed)
 	}

@@ -26,6 +26,7 @@ type targetJSON struct {
 	plainTarget
 	Input      json.RawMessage `json:"input,omitempty"`
 	InputBytes []byte          `json:"inputBytes,omitempty"` // the exact input, if Input does not have it
+	Blobs      string          `json:"blobs,omitempty"`      // that InputBytes names; they are kept only while their IDs are readable
 }
 
 // plainTarget is a Target without its methods.
@@ -39,7 +40,7 @@ func (t Target) MarshalJSON() ([]byte, error) {
 		out.Input = encoded
 	}
 	if !bytes.Equal(out.Input, t.Input) {
-		out.InputBytes = t.Input
+		out.InputBytes, out.Blobs = t.Input, string(history.BlobList(t.Input))
 	}
 	return json.Marshal(out)
 }

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 const (
@@ -21,7 +24,7 @@ func (m match) end() int { return m.at + m.length }
 // Diff returns the difference that makes payload of base, and how many bytes it takes from the base. It returns nil
 // if the difference would have more than limit bytes. It takes time in proportion to the two lengths.
 func Diff(base, payload []byte, limit int) (diff []byte, taken int) {
-	matches := findMatches(base, payload)
+	matches := keepBlobsWhole(findMatches(base, payload), payload)
 	for _, m := range matches {
 		taken += m.length
 	}
@@ -39,6 +42,33 @@ func Diff(base, payload []byte, limit int) (diff []byte, taken int) {
 		return nil, 0
 	}
 	return diff, taken
+}
+
+// keepBlobsWhole shortens the matches that have only a part of a blob's ID. Then each ID in the payload is readable in
+// the difference or in the base, and the blob is kept.
+func keepBlobsWhole(matches []match, payload []byte) []match {
+	for i := range matches {
+		m := &matches[i]
+		begin, end := m.at, m.end()
+		if at, ok := blobAround(payload, begin); ok {
+			begin = at + history.BlobIDBytes
+		}
+		if at, ok := blobAround(payload, end); ok {
+			end = at
+		}
+		*m = match{begin, m.from + begin - m.at, end - begin}
+	}
+	return slices.DeleteFunc(matches, func(m match) bool { return m.length <= 0 })
+}
+
+// blobAround returns the offset of the ID that has bytes on both sides of a cut.
+func blobAround(payload []byte, cut int) (at int, ok bool) {
+	const overlap = history.BlobIDBytes - 1
+	from := max(cut-overlap, 0)
+	for at := range history.BlobsIn(payload[from:min(cut+overlap, len(payload))]) {
+		return from + at, true
+	}
+	return 0, false
 }
 
 func appendNew(diff, data []byte) []byte {

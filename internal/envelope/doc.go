@@ -12,6 +12,9 @@
 //	n      the content, encrypted with AES-256-GCM
 //	16     the tag, which also covers the 30 bytes before the nonce
 //
+// The cluster keeps a blob while it sees its ID. So if the content names blobs, the version is 2, and their IDs stand
+// before the nonce, behind their length in 4 bytes. The tag covers them, too.
+//
 // GCM with random nonces allows only 2^32 messages for one key. So each envelope has an AES key of its own, which
 // HKDF-SHA256 derives from the user's key and the salt. Two envelopes collide only if salt and nonce both do.
 //

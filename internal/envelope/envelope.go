@@ -6,6 +6,7 @@ import (
 	"crypto/hkdf"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 // The parts of an envelope; see the package comment.
 const (
 	version = 1
+	// withBlobs is the version of an envelope that shows which blobs its content names.
+	withBlobs = 2
 
 	versionAt   = len(history.EncryptedPrefix)
 	contentAt   = versionAt + 1
@@ -24,9 +27,29 @@ const (
 	saltAt      = idAt + idBytes
 	headerBytes = saltAt + 16
 
-	// Overhead is how many bytes an envelope adds.
+	// Overhead is how many bytes an envelope adds to a content that names no blobs.
 	Overhead = headerBytes + 12 + 16
 )
+
+// MayAdd reports whether an envelope can be so many bytes longer than its content.
+func MayAdd(bytes int) bool {
+	list := bytes - Overhead - 4
+	return bytes == Overhead || list > 0 && list%history.BlobIDBytes == 0
+}
+
+// clearPart returns what comes before the nonce, or nil if p is too short for an envelope of its version.
+func clearPart(p history.Payload) []byte {
+	if len(p) < Overhead {
+		return nil
+	}
+	switch list := int64(binary.BigEndian.Uint32(p[headerBytes:])); {
+	case p[versionAt] == version:
+		return p[:headerBytes]
+	case p[versionAt] == withBlobs && 4+list <= int64(len(p)-Overhead):
+		return p[:headerBytes+4+int(list)]
+	}
+	return nil
+}
 
 // content says what an envelope holds. The numbers are stored.
 type content byte
@@ -43,7 +66,7 @@ var errDamaged = errors.New("the encrypted payload is damaged")
 
 // KeyID returns the ID of the key that has encrypted a payload. It is empty if there is none.
 func KeyID(p history.Payload) string {
-	if !p.Encrypted() || len(p) < saltAt || p[versionAt] != version {
+	if !p.Encrypted() || len(p) < saltAt || p[versionAt] != version && p[versionAt] != withBlobs {
 		return ""
 	}
 	return hex.EncodeToString(p[idAt:saltAt])
@@ -57,13 +80,30 @@ func (k *Keys) Seal(p history.Payload) history.Payload {
 	return k.encrypts.seal(aPayload, p)
 }
 
+// SealPiece encrypts a piece of a blob, if a key encrypts. The piece has its own list of the blobs that it names.
+func (k *Keys) SealPiece(piece []byte) []byte {
+	if k.encrypts == nil {
+		return piece
+	}
+	return k.encrypts.sealShowing(aPayload, piece, nil)
+}
+
 func (k *key) seal(what content, plain []byte) []byte {
+	return k.sealShowing(what, plain, history.BlobList(plain))
+}
+
+func (k *key) sealShowing(what content, plain, blobs []byte) []byte {
 	header := make([]byte, headerBytes)
 	copy(header, history.EncryptedPrefix)
 	header[versionAt], header[contentAt] = version, byte(what)
 	copy(header[idAt:], k.id[:])
 	_, _ = rand.Read(header[saltAt:]) // never fails
-	return k.cipherFor(header).Seal(append(make([]byte, 0, len(plain)+Overhead), header...), nil, plain, header)
+	if len(blobs) > 0 {
+		header[versionAt] = withBlobs
+		header = append(binary.BigEndian.AppendUint32(header, uint32(len(blobs))), blobs...)
+	}
+	sealed := make([]byte, 0, len(header)+len(plain)+Overhead-headerBytes)
+	return k.cipherFor(header).Seal(append(sealed, header...), nil, plain, header)
 }
 
 // Open decrypts a payload. It returns p itself if that is not encrypted. Nil has no keys.
@@ -98,8 +138,8 @@ func (k *Keys) open(what content, p history.Payload) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	header := p[:headerBytes]
-	plain, err := key.cipherFor(header).Open([]byte{}, nil, p[headerBytes:], header) // nil would mean that there is no value
+	header := clearPart(p)
+	plain, err := key.cipherFor(header).Open([]byte{}, nil, p[len(header):], header) // nil would mean that there is no value
 	if err != nil || content(p[contentAt]) != what {
 		return nil, errDamaged
 	}
@@ -109,9 +149,9 @@ func (k *Keys) open(what content, p history.Payload) ([]byte, error) {
 // keyFor returns the key that opens an envelope.
 func (k *Keys) keyFor(p history.Payload) (*key, error) {
 	switch {
-	case len(p) > versionAt && p[versionAt] > version:
+	case len(p) > versionAt && p[versionAt] > withBlobs:
 		return nil, fmt.Errorf("%w: only a later release can decrypt format %d", ErrNoKey, p[versionAt])
-	case len(p) < Overhead || p[versionAt] != version:
+	case clearPart(p) == nil:
 		return nil, errDamaged
 	}
 	if k != nil {
@@ -126,7 +166,7 @@ func (k *Keys) keyFor(p history.Payload) (*key, error) {
 
 // cipherFor returns the cipher of the one envelope that has this header.
 func (k *key) cipherFor(header []byte) cipher.AEAD {
-	own := must(hkdf.Key(sha256.New, k.secret, header[saltAt:], "reprise payload 1", keyBytes))
+	own := must(hkdf.Key(sha256.New, k.secret, header[saltAt:headerBytes], "reprise payload 1", keyBytes))
 	return must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(own))))
 }
 

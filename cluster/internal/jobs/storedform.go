@@ -45,6 +45,8 @@ type storedChange struct {
 	Undone    history.Undone `json:",omitempty"`
 	Guard     *history.Guard `json:",omitempty"`
 	Activity  string         `json:",omitempty"`
+	// Blobs are those that Data names. They are kept only while their IDs are readable.
+	Blobs string `json:",omitempty"`
 }
 
 type storedJob struct {
@@ -94,7 +96,7 @@ func (s storedFilter) filter() history.Filter {
 }
 
 func storeChange(c history.Change) storedChange {
-	return storedChange{c.Action, c.Reason, c.Recursive, c.Event, c.Data, c.NewIDs, c.Undone, c.Guard, c.Activity}
+	return storedChange{c.Action, c.Reason, c.Recursive, c.Event, c.Data, c.NewIDs, c.Undone, c.Guard, c.Activity, string(history.BlobList(c.Data))}
 }
 
 func (s storedChange) change() history.Change {

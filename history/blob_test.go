@@ -1,0 +1,38 @@
+package history
+
+import (
+	"maps"
+	"strings"
+	"testing"
+)
+
+func TestBlobNames(t *testing.T) {
+	id := NewBlobID(0xabc, [14]byte{13: 7})
+	const name = "reprise-blob-0abc0000000000000000000000000007-12"
+	if got := id.Name(12); got != name || id.Slot() != 0xabc {
+		t.Errorf("the name is %s, in slot %d", got, id.Slot())
+	}
+	if got, size, err := ParseBlobName(name); got != id || size != 12 || err != nil {
+		t.Errorf("parsed %s, %d, %v", got, size, err)
+	}
+	for _, bad := range []string{
+		"", "report.pdf", string(id), string(id) + "12", string(id) + "-012", string(id) + "--1", string(id) + "-+1", id.Name(MaxBlobBytes + 1),
+		name + "\n", strings.Replace(name, "0abc", "1abc", 1), strings.Replace(name, "0abc", "0ABC", 1),
+	} {
+		if _, _, err := ParseBlobName(bad); err == nil {
+			t.Errorf("%q counts as a name", bad)
+		}
+	}
+}
+
+func TestBlobsIn(t *testing.T) {
+	a, b := NewBlobID(1, [14]byte{1}), NewBlobID(Slots-1, [14]byte{2})
+	text := string(a) + `-blob-"reprise-blob-0` + string(b) + string(a[:BlobIDBytes-1]) + " " + string(a)
+	want := map[int]BlobID{0: a, BlobIDBytes + 21: b, len(text) - BlobIDBytes: a}
+	if got := maps.Collect(BlobsIn([]byte(text))); !maps.Equal(got, want) {
+		t.Errorf("found %v; want %v", got, want)
+	}
+	if got := string(BlobList([]byte(text))); got != string(a+b) {
+		t.Errorf("the list is %s", got)
+	}
+}
