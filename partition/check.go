@@ -79,7 +79,7 @@ func Check(r Reader, partition uint32) ([]Violation, error) {
 		return nil, err
 	}
 	c := checker{partition: partition, instances: make(map[string]*foundRows)}
-	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals, c.checkDropped, c.checkLimiters, c.checkQueues, c.checkReceipts, c.checkReplies, c.checkPurged, c.checkStreams} {
+	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals, c.checkDropped, c.checkLimiters, c.checkQueues, c.checkReceipts, c.checkReplies, c.checkPurged, c.checkStreams, c.checkBlobs} {
 		if err := check(r); err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -61,7 +62,7 @@ func (c *checker) checkLists(r Reader) error {
 			c.bad("a list lacks %s", Describe([]byte(key), nil))
 		}
 	}
-	if err := countMarks(r, c.partition, tallies); err != nil {
+	if err := errors.Join(countMarks(r, c.partition, tallies), countBlobs(r, c.partition, tallies)); err != nil {
 		return err
 	}
 	from, to := TableRange(c.partition, TableTallies)

@@ -38,6 +38,8 @@ func dealingOf(t Table) dealing {
 		return dealing{slot: slotOfReceipt}
 	case rows.TablePurgedHashes:
 		return dealing{slot: purged.SlotOf}
+	case rows.TableBlobPieces:
+		return dealing{slot: slotOfBlob}
 	case TableUpdates:
 		return dealing{slot: slotOfRequest}
 	case TableEntities:
@@ -70,7 +72,9 @@ func dealingOf(t Table) dealing {
 		return dealing{slot: slotOfWait, deal: (*Dealer).dealListed}
 	case rows.TableGenerations:
 		return dealing{slot: slotAtFront, deal: (*Dealer).dealGeneration}
-	case TableTallies: // counted anew from the four tables above
+	case rows.TableBlobs:
+		return dealing{slot: slotOfBlob, deal: (*Dealer).dealBlob}
+	case TableTallies: // counted anew from the five tables above
 		return dealing{deal: dropRow, gather: joinWith(joinTallies)}
 
 	case TableOutbox:

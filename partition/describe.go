@@ -64,6 +64,8 @@ func describe(key, value []byte) (string, error) {
 		return purged.Describe(key, value)
 	case rows.TableGenerations:
 		return describeGeneration(key, value)
+	case rows.TableBlobs, rows.TableBlobPieces:
+		return describeBlobRow(key, value)
 	case rows.TableDropped:
 		return describeDropped(key, value)
 	case TableFailedSignals:

@@ -74,6 +74,9 @@ func describeTally(key, value []byte) (string, error) {
 	if err == nil && Table(key[rows.TableHeader]) == rows.TableGenerations {
 		return fmt.Sprintf("tallies %s used IDs: %d bytes", hub, t.Bytes), nil
 	}
+	if err == nil && Table(key[rows.TableHeader]) == rows.TableBlobs {
+		return fmt.Sprintf("tallies %s blobs: %d bytes", hub, t.Bytes), nil
+	}
 	if err == nil && len(rest) < 2 {
 		err = rows.ErrShortKey
 	}

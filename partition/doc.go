@@ -40,6 +40,8 @@
 //	purged      for each slot, when the newest request was first sent whose answer was purged without a hash
 //	purged-hashes  the same for each purged instance, by minute and hash
 //	generations  the last generation of each purged ID that somebody chose, by a keyed hash; the mark of retention
+//	blobs       the record of each blob, by task hub; the IDs of other blobs in its content
+//	blob-pieces  their content
 //	unfinished  long rows whose first piece is not written yet; what forks and rewinds write ahead of their record
 //	outbox      messages to other instances, by lane and number
 //	lanes       how far the lanes to and from other partitions are

@@ -87,13 +87,15 @@ func measureHistory(s Reader, a Address, r *Record) error {
 	return nil
 }
 
-// ReadOtherSizes calls fn with what a task hub stores besides its orchestrations: once for the states of its entities, and
-// once for the marks of its used IDs. The empty hub stands for all.
+// ReadOtherSizes calls fn with what a task hub stores besides its orchestrations: once for the states of its entities, once
+// for the marks of its used IDs, and once for its blobs. The empty hub stands for all.
 func ReadOtherSizes(r Reader, partition uint32, hub history.TaskHub, fn func(history.TaskHub, int64)) error {
-	if err := readSizes(r, partition, TableEntityStates, hub, fn); err != nil {
-		return err
+	for _, of := range []Table{TableEntityStates, rows.TableGenerations, rows.TableBlobs} {
+		if err := readSizes(r, partition, of, hub, fn); err != nil {
+			return err
+		}
 	}
-	return readSizes(r, partition, rows.TableGenerations, hub, fn)
+	return nil
 }
 
 func readSizes(r Reader, partition uint32, of Table, hub history.TaskHub, fn func(history.TaskHub, int64)) error {

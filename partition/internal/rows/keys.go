@@ -67,6 +67,8 @@ const (
 	TableFormer        Table = 55
 	TablePurgedHashes  Table = 56
 	TableGenerations   Table = 60
+	TableBlobs         Table = 61
+	TableBlobPieces    Table = 62
 	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
 )
 
@@ -83,7 +85,7 @@ var tableNames = map[Table]string{
 	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts", TableReplies: "replies",
 	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
 	TableQueueFloors: "queue-floors", TableQueueBookings: "queue-bookings", TableFormer: "former", TablePurgedHashes: "purged-hashes",
-	TableGenerations: "generations",
+	TableGenerations: "generations", TableBlobs: "blobs", TableBlobPieces: "blob-pieces",
 }
 
 // String returns the table's name.
