@@ -39,7 +39,7 @@ func (o *Operation) DecodeRequest(data []byte) (any, error) {
 		return nil, fmt.Errorf("%w: the request has %d bytes; %s takes at most %d", ErrTooLarge, len(data), o.Name, o.MaxRequestBytes())
 	}
 	request := reflect.New(o.Request)
-	err := decodeStrictly(data, request.Interface())
+	err := DecodeFromGRPC(data, request.Interface(), decodeStrictly)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		err = wrongType(wrong)
 	} else if err != nil || hasOwnDecoding(o.Request) {

@@ -17,6 +17,7 @@ type Subject struct {
 	Schedule string `json:"schedule,omitempty"`
 	Queue    string `json:"queue,omitempty"`
 	Limiter  string `json:"limiter,omitempty"`
+	Blob     string `json:"blob,omitempty"`
 	// TaskHub is set if the request names one itself.
 	TaskHub string `json:"-"`
 	// Change has the other fields of the request as JSON, without payloads.
@@ -27,12 +28,12 @@ type Subject struct {
 func (s *Subject) field(name string) *string {
 	return map[string]*string{
 		"instanceId": &s.Instance, "entityId": &s.Instance, "token": &s.Instance, "node": &s.Node, "jobId": &s.Job,
-		"schedule": &s.Schedule, "queue": &s.Queue, "limiter": &s.Limiter, "taskHub": &s.TaskHub,
+		"schedule": &s.Schedule, "queue": &s.Queue, "limiter": &s.Limiter, "blobId": &s.Blob, "taskHub": &s.TaskHub,
 	}[name]
 }
 
 // SubjectOf returns what a call is about, without the change. A request says so by the names of its fields in JSON:
-// instanceId, entityId, token (of an attempt), node, jobId, schedule, queue, limiter and taskHub. Pass the answer, too, for
+// instanceId, entityId, token (of an attempt), node, jobId, schedule, queue, limiter, blobId and taskHub. Pass the answer, too, for
 // IDs that the node makes.
 func SubjectOf(messages ...any) (s Subject) {
 	for _, m := range messages {
@@ -51,7 +52,7 @@ func SubjectOf(messages ...any) (s Subject) {
 
 // Name returns the most specific name in the subject.
 func (s Subject) Name() string {
-	return cmp.Or(s.Instance, s.Job, s.Schedule, s.Queue, s.Limiter, s.Node, s.TaskHub)
+	return cmp.Or(s.Instance, s.Job, s.Schedule, s.Queue, s.Limiter, s.Blob, s.Node, s.TaskHub)
 }
 
 // Slot returns the slot whose leader knows the subject; 0 if no single leader does.
@@ -63,6 +64,8 @@ func (s Subject) Slot(hub history.TaskHub) history.Slot {
 		return history.SlotOf(hub, history.QueueOwner(s.Queue))
 	case s.Limiter != "":
 		return history.SlotOf(hub, history.LimiterOwner(s.Limiter))
+	case history.BlobID(s.Blob).Valid():
+		return history.BlobID(s.Blob).Slot()
 	}
 	return 0
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/internal/blobs"
 )
 
 type contextKey struct{}
@@ -32,9 +33,12 @@ func From(ctx context.Context) *Client {
 	return &lent
 }
 
-// ContextWith returns a context in which [From] finds c. Use it to test an activity function alone, or in an
+// ContextWith returns a context in which [From] finds c, and blobs work. Use it to test an activity function alone, or in an
 // interceptor of activities on a node that you start with cluster.Start.
 func ContextWith(ctx context.Context, c *Client) context.Context {
+	if !blobs.Has(ctx) {
+		ctx = blobs.With(ctx, blobStore{client: c, forWork: true})
+	}
 	return context.WithValue(ctx, contextKey{}, c)
 }
 

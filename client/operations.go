@@ -38,7 +38,7 @@ func (c *Client) operate(ctx context.Context, op *api.Operation, request, answer
 	if c.decrypts != nil {
 		request = sealing(c.decrypts).Apply(request)
 	}
-	data, err := api.Encode(request)
+	data, err := api.EncodeForGRPC(request)
 	if err != nil {
 		return what.failed(fmt.Errorf("%w: %w", ErrInvalid, err))
 	}
@@ -51,7 +51,7 @@ func (c *Client) operate(ctx context.Context, op *api.Operation, request, answer
 		if err != nil {
 			return err
 		}
-		if err := json.Unmarshal(reply.Value, answer); err != nil {
+		if err := api.DecodeFromGRPC(reply.Value, answer, json.Unmarshal); err != nil {
 			return status.Errorf(codes.Internal, "read the answer: %v", err)
 		}
 		return nil

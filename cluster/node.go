@@ -39,6 +39,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/schedules"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/background"
+	"github.com/reprise-run/reprise/internal/blobs"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/idle"
@@ -138,6 +139,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	budget := memory.OfNode(ctx, cfg.Memory).Budget()
 	options := executor.Options{Node: cfg.Name, Release: programOf(cfg), Logger: cfg.Logger, KeptExecutions: cfg.KeptExecutions, Memory: budget, Dev: new(atomic.Bool)}
 	options.Dev.Store(cfg.Dev)
+	options.Blobs = func() blobs.Store { return n.rooms.Blobs }
 	n = &Node{
 		cfg: cfg, log: cfg.Logger.With("node", cfg.Name), self: peer.NodeID(cfg.Name), process: rand.Uint64() | 1,
 		code: dispatch.NewCode(registry, options), memory: budget, spans: meters.NewSpans(cfg.Spans), metrics: meters.NewCounted(), news: make(chan struct{}, 1),
@@ -294,6 +296,7 @@ func (n *Node) start(ctx context.Context, runner *manage.JobRunner, checked []st
 	n.tasks.Go(func() { n.replicas.DropLeftovers(n.ctx, n.layouts, n.askAll) })
 	n.tasks.Go(func() { n.control.Upgrades.Run(n.ctx) })
 	n.tasks.Go(func() { n.rooms.Hubs.ForgetDeletedHubs(n.ctx) })
+	n.tasks.Go(func() { n.rooms.Collector.Run(n.ctx) })
 	if !n.cfg.Dev { // it would take a breakpoint for trouble between nodes
 		n.tasks.Go(func() { n.diagnosis.run(n.ctx) })
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/internal/blobs"
 	"github.com/reprise-run/reprise/internal/declared"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/memory"
@@ -47,7 +48,7 @@ func New(c *client.Client, registry *reprise.Registry, opts ...Option) (*Worker,
 	if err := errors.Join(w.check(), cfg.check()); err != nil {
 		return nil, fmt.Errorf("create a worker: %w", err)
 	}
-	cfg.Registry = withClient(registry, c)
+	cfg.Registry, cfg.Blobs = withClient(registry, c), blobs.From(client.ContextWith(context.Background(), c)).Store
 	cfg.Memory = goworker.Budget(memory.OfNode(context.Background(), cfg.memoryBytes))
 	w.inner = goworker.New(cfg.Config)
 	w.declared = declared.New(w.hub(), registry, w.inner.Log())

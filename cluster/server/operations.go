@@ -69,7 +69,7 @@ func (s *Server) operate(ctx context.Context, req *operationRequest) (any, error
 	if err != nil {
 		return nil, err
 	}
-	data, err := api.Encode(answer)
+	data, err := api.EncodeForGRPC(answer)
 	if err != nil {
 		return nil, fmt.Errorf("encode the answer: %w", err)
 	}

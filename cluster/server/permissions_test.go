@@ -145,6 +145,8 @@ const mayCall = `
 /reprise.v1.Operations/ListEntities          read operate administer root node
 /reprise.v1.Operations/CompleteActivity      work operate administer root node
 /reprise.v1.Operations/FailActivity          work operate administer root node
+/reprise.v1.Operations/WriteBlobPiece        work operate administer root node
+/reprise.v1.Operations/ReadBlobPiece         read operate administer root node
 /reprise.v1.Operations/Tag                   operate administer root node
 /reprise.v1.Operations/ChangeLimiter         operate administer root node
 /reprise.v1.Operations/GetLimiter            read operate administer root node

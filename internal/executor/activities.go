@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/attemptmarks"
 	"github.com/reprise-run/reprise/internal/batch"
+	"github.com/reprise-run/reprise/internal/blobs"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/envelope"
@@ -130,7 +131,19 @@ func (t *attempt) begin(ctx context.Context, beat func(history.Payload)) {
 	})
 	t.began, t.returned = time.Now(), make(chan struct{})
 	ctx, t.pulse = t.activities.feel(ctx, task, beat)
-	t.ctx, t.cancel = t.activities.limited(ctx, task.Timeout)
+	t.ctx, t.cancel = t.activities.limited(blobs.With(ctx, t), task.Timeout)
+}
+
+// BlobAccess implements [blobs.Source].
+func (t *attempt) BlobAccess() blobs.Access {
+	a, id := t.activities, t.task.Attempt
+	if a.options.Blobs == nil {
+		return blobs.Access{}
+	}
+	return blobs.Access{
+		Store: a.options.Blobs(), Hub: id.Hub, Codec: a.registry.Codec(), Local: t.local, Moved: t.pulse.moved,
+		Attempt: history.AttemptToken{Hub: id.Hub, Instance: id.Instance, Execution: id.Execution, TaskID: id.TaskID, Fence: id.Fence},
+	}
 }
 
 // await ends the attempt when its function has returned or its context has ended, whichever was first.

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
+	"github.com/reprise-run/reprise/internal/blobs"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/fairclock"
 	"github.com/reprise-run/reprise/internal/memory"
@@ -42,6 +43,8 @@ type Options struct {
 	KeptBytes int64
 	// Memory is the budget of the node. The zero value has no limits.
 	Memory memory.Budget
+	// Blobs returns where activities write and read blobs. Nil: they cannot.
+	Blobs func() blobs.Store
 	// QueryLimit is how long a query may take. The default is 10 seconds.
 	QueryLimit time.Duration
 	// Dev is true while a debugger may stop the process. Then such pauses count towards no time limit. Nil: no.

@@ -68,6 +68,15 @@ func (p *pulse) noteSignOfLife() {
 	}
 }
 
+// moved notes that a piece of a blob was written or read.
+func (p *pulse) moved() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.ended {
+		p.noteSignOfLife()
+	}
+}
+
 // dropItems forgets what a local activity has written, before its function runs again.
 func (p *pulse) dropItems() {
 	p.mu.Lock()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/blobs"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/parse"
@@ -40,6 +41,8 @@ type Config struct {
 	// Spans gets the spans of nodes that have no use for them. Nil: it wants none.
 	Spans func(history.Span)
 	Log   *slog.Logger
+	// Blobs is where activities write and read blobs. Nil: they cannot.
+	Blobs blobs.Store
 	// Connect calls serve with one stream after the other, until ctx is done or there is no hope.
 	Connect func(ctx context.Context, serve func(workerconn.Stream) error) error
 	// Messages replaces [history.Inputs].Messages, so that a test can run several releases in one process.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/blobs"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -45,6 +46,7 @@ func New(cfg Config) *Worker {
 	cfg.fill()
 	dev := new(atomic.Bool)
 	r, options := cfg.Registry, executor.Options{Node: cfg.Name, Release: cfg.Program, InWorker: true, Dev: dev, Logger: cfg.Log, Memory: cfg.Memory}
+	options.Blobs = func() blobs.Store { return cfg.Blobs }
 	attemptBytes := cfg.Memory.Attempts.Size()
 	inputs := newInputs(attemptBytes / inputsPart)
 	w := &Worker{

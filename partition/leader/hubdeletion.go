@@ -113,7 +113,7 @@ func (d *hubDeletion) deleteSome(hub history.TaskHub) (int, error) {
 
 // clearSome terminates some orchestrations, deletes some of everything else, and returns how many.
 func (d *hubDeletion) clearSome(hub history.TaskHub) (done int, err error) {
-	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.deleteEntities, d.deleteFailedSignals, d.deleteDropped, d.limiters.deleteSome, d.deleteQueues, d.freeIDs} {
+	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.deleteEntities, d.deleteFailedSignals, d.deleteDropped, d.limiters.deleteSome, d.deleteQueues, d.freeIDs, d.deleteBlobs} {
 		n, err := some(hub)
 		if err != nil {
 			return done, err

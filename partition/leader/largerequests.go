@@ -24,6 +24,11 @@ func (l *Leader) awaitRoom(ctx context.Context, q *request) (taken int64, err er
 	if bytes <= largeRequestBytes {
 		return 0, nil
 	}
+	return l.takeRoom(ctx, bytes)
+}
+
+// takeRoom takes the memory for writing so many bytes.
+func (l *Leader) takeRoom(ctx context.Context, bytes int) (taken int64, err error) {
 	pool := l.loop.cfg.Memory.Replays
 	taken = min(writtenCopies*int64(bytes), pool.Size())
 	limited, cancel := context.WithTimeout(ctx, requestRoomTimeout)

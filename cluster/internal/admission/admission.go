@@ -105,6 +105,15 @@ func (a *Gate) Check(ctx context.Context, hub history.TaskHub) *api.LimitError {
 	return refusal
 }
 
+// CheckSize returns why a task hub takes no new blob of a client; nil if it does. Each node decides that by itself.
+func (a *Gate) CheckSize(ctx context.Context, hub history.TaskHub) *api.LimitError {
+	most := a.layouts.Hub(hub).Limits.StoredBytes
+	if most == 0 {
+		return nil
+	}
+	return a.decide(ctx, hub, history.HubLimits{StoredBytes: most})
+}
+
 // Serve decides for other nodes.
 func (a *Gate) Serve() {
 	methodAdmit.Handle(a.rpc, func(ctx context.Context, _ peer.NodeID, hub history.TaskHub) (*api.LimitError, error) {
@@ -155,7 +164,9 @@ func (h *admitted) admit(now time.Time, limits history.HubLimits, count func() (
 		}
 		h.starts.Tokens--
 	}
-	h.open++
+	if limits.OpenInstances > 0 {
+		h.open++
+	}
 	return nil
 }
 

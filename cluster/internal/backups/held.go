@@ -103,8 +103,9 @@ func (h *Held) drop(match func(*State) bool) {
 // DropCut forgets the states of a cut.
 func (h *Held) DropCut(cut uint64) { h.drop(func(s *State) bool { return s.Cut == cut }) }
 
-// DropAll forgets all states, so that the stores can free what they have deleted since.
-func (h *Held) DropAll() { h.drop(func(*State) bool { return true }) }
+// DropAll forgets the states of all backups, so that the stores can free what they have deleted since. Those of the
+// collector stay, because it makes space.
+func (h *Held) DropAll() { h.drop(func(s *State) bool { return s.Cut%collectorCuts != 0 }) }
 
 // dropLocked forgets a state, and closes it when nobody reads it any more. Call with mu held.
 func (h *Held) dropLocked(s *State) {

@@ -34,6 +34,9 @@ func (ad *Admin) CompactNode(ctx context.Context, name string) (Compacted, error
 	if _, ok := l.Node(to); !ok {
 		return Compacted{}, fmt.Errorf("compact node %q: %w", name, ErrNoNode)
 	}
+	if err := ad.collector.CollectAll(ctx); err != nil {
+		return Compacted{}, err
+	}
 	indexes := make([]uint64, len(l.Partitions))
 	err := route.InParallel(len(indexes), func(i int) (err error) {
 		indexes[i], err = ad.barrier(ctx, l.Partitions[i].ID)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cluster/internal/collector"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/member/control"
 	"github.com/reprise-run/reprise/cluster/internal/member/gossip"
@@ -28,7 +29,8 @@ import (
 // Admin describes the cluster, and changes its nodes and its state: drain, remove, freeze, upgrade and the like.
 // The leader of the system group makes these changes; package control has that side.
 type Admin struct {
-	runs *Runs
+	collector *collector.Collector
+	runs      *Runs
 
 	self        peer.NodeID
 	log         *slog.Logger

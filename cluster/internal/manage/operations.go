@@ -16,6 +16,7 @@ func (m *Rooms) bindOperations() api.Handlers {
 	m.bindMessages(h)
 	m.bindEntities(h)
 	m.bindAttempts(h)
+	m.bindBlobs(h)
 	m.bindLists(h)
 	m.bindDiagnosis(h)
 	m.bindSteering(h)

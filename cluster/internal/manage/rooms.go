@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/admission"
 	"github.com/reprise-run/reprise/cluster/internal/archive"
 	"github.com/reprise-run/reprise/cluster/internal/backups"
+	"github.com/reprise-run/reprise/cluster/internal/collector"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/manage/family"
 	"github.com/reprise-run/reprise/cluster/internal/member/control"
@@ -71,6 +72,8 @@ type Rooms struct {
 	Backups   *Backups
 	Hubs      *Hubs
 	Diagnosis *Diagnosis
+	Blobs     *Blobs
+	Collector *collector.Collector
 	Hosts     *dispatch.Hosts
 
 	// Operations call the rooms.
@@ -104,6 +107,12 @@ func New(c Config) *Rooms {
 		admin: m.Admin, self: c.Self, log: c.Log, memory: c.Memory, space: c.Space, host: c.Host, rpc: c.RPC,
 		members: c.Members, layouts: c.Layouts, router: c.Router, control: c.Control, held: c.Held, goIndex: c.Hosts.GoIndex,
 	}
+	m.Blobs = &Blobs{layouts: c.Layouts, router: c.Router, admission: c.Admission}
+	m.Collector = &collector.Collector{
+		Log: c.Log, Layouts: c.Layouts, Router: c.Router, RPC: c.RPC, Held: c.Held, Memory: c.Memory.Total,
+		Leads: func() bool { return c.Control.System.Leads() }, EndCut: m.Backups.EndBackup,
+	}
+	m.Admin.collector = m.Collector
 	m.Hubs = &Hubs{
 		runs: m.Runs, flow: m.Flow, admin: m.Admin, log: c.Log, clock: c.Clock, layouts: c.Layouts, changed: c.Changed,
 		router: c.Router, control: c.Control, hosts: c.Hosts, directory: c.Hosts.Directory, goIndex: c.Hosts.GoIndex,
@@ -121,6 +130,7 @@ func New(c Config) *Rooms {
 // Serve sets what the rooms answer to other nodes.
 func (m *Rooms) Serve() {
 	r := m.Admin.rpc
+	m.Collector.Serve()
 	methodCut.Handle(r, m.Backups.handleCut)
 	methodReadBackup.Handle(r, m.Backups.handleReadBackup)
 	methodEndBackup.Handle(r, m.Backups.handleEndBackup)

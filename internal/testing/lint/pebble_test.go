@@ -14,9 +14,9 @@ import (
 // compilePebble are the packages of the command that name a type from which pebble.DB can be reached.
 var compilePebble = strings.Fields(`
 	cluster cluster/internal/hosts/activities cluster/httpapi cluster/internal/jobs cluster/server
-	cluster/internal/backups cluster/internal/member/control cluster/internal/manage/family cluster/internal/inspect
+	cluster/internal/backups cluster/internal/collector cluster/internal/member/control cluster/internal/manage/family cluster/internal/inspect
 	cluster/internal/dispatch cluster/internal/manage cluster/internal/member/local cluster/internal/meters cluster/internal/member/route
-	cmd/reprise/internal/nodes embedded internal/journal internal/settings
+	cmd/reprise/internal/nodes embedded internal/journal internal/settings internal/valuefiles
 	partition/leader partition/leader/internal/state raftlog raftlog/internal/scrub`)
 
 func TestFewPackagesCompilePebble(t *testing.T) {

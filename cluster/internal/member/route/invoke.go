@@ -33,6 +33,8 @@ type request[Q, A any] struct {
 	call     func(*leader.Leader, context.Context, Q) (A, error)
 	// refusedWhole is set if each [api.ErrOverloaded] of the leader proves that nothing was done.
 	refusedWhole bool
+	// storesNothing is set if the request has payloads, and the leader keeps none of them.
+	storesNothing bool
 	// refusedAs returns the name by which leaders refuse the request under load. Nil or empty: a node repeats no refusal.
 	refusedAs func(Q) string
 }
@@ -46,7 +48,7 @@ type head struct {
 
 func declare[Q, A any](d request[Q, A]) *Request[Q, A] {
 	k := newKind(d.method, d.call)
-	k.refusedWhole = d.refusedWhole
+	k.refusedWhole, k.storesNothing = d.refusedWhole, d.storesNothing
 	k.head = func(request any) head {
 		q := request.(*Q)
 		h := head{instance: d.instance(*q)}
@@ -116,7 +118,12 @@ func (k *kind) invokeWithIdentity(ctx context.Context, r *Router, h head, q, ans
 
 // invokeAsIs brings a request to the leader unchanged.
 func (k *kind) invokeAsIs(ctx context.Context, r *Router, h head, q, answer any) error {
-	err := k.send(ctx, r, q, answer)
+	var blobs []history.BlobID
+	if !k.storesNothing {
+		blobs = api.BlobsIn(q)
+	}
+	ref := h.instance
+	err := r.Naming(ctx, ref.Hub, history.SlotOf(ref.Hub, ref.ID), blobs, func() error { return k.send(ctx, r, q, answer) })
 	r.Refusals.Note(h.instance.Hub, err)
 	return err
 }

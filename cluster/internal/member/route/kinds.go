@@ -16,8 +16,9 @@ import (
 // kind is a [Request] or a [Reading] without its types: q and answer are pointers. It does all the work, because generic
 // code is compiled again for each request, and in each package that sends it.
 type kind struct {
-	method       peer.Method
-	refusedWhole bool
+	method        peer.Method
+	refusedWhole  bool
+	storesNothing bool
 
 	blank func() (q, answer any)
 	call  func(l *leader.Leader, ctx context.Context, q, answer any) error

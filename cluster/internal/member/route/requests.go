@@ -101,6 +101,8 @@ var (
 		method:   "instance/query",
 		instance: func(q api.QueryRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Query,
+
+		storesNothing: true,
 	})
 	Signal = declare(request[api.SignalRequest, struct{}]{
 		method:   "entity/signal",
