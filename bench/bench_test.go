@@ -37,7 +37,7 @@ var (
 	longFlag        = flag.Int("long", 0, "steps of BenchmarkLongHistory; 0 skips it")
 	continuesFlag   = flag.Int("continues", 0, "continuations of BenchmarkEternal; 0 skips it")
 	waitingFlag     = flag.Int("waiting", 0, "waiting orchestrations of BenchmarkWaiting; 0 skips it")
-	payloadFlag     = flag.Int("payload", 100_000, "bytes of a payload of W11, W11R and W11P")
+	payloadFlag     = flag.Int("payload", 100_000, "bytes of a payload of W11, W11R, W11P and W11B")
 	takeoversFlag   = flag.Int("takeovers", 0, "takeovers that BenchmarkFailover measures at least; 0 skips it")
 	profileFlag     = flag.String("nodeprofile", "", "directory for CPU, heap, mutex and block profiles of the nodes; the client's: -cpuprofile")
 	keepFlag        = flag.Bool("keep", false, "keep the data and the logs, and say where")
