@@ -192,15 +192,17 @@ func (g *agent) fork(episodes int, e history.ExecutionID) {
 	g.resumed(fx)
 }
 
-func (g *agent) restore() {
+func (g *agent) restore() { g.s = restoredStore(g.t, g.s) }
+
+func restoredStore(t *testing.T, s *mapStore) *mapStore {
 	restored := newMapStore()
-	for key, value := range g.s.rows {
+	for key, value := range s.rows {
 		value, keep, err := RestoreRow([]byte(key), bytes.Clone(value))
-		if must(g.t, err); keep {
+		if must(t, err); keep {
 			restored.rows[key] = value
 		}
 	}
-	g.s = restored
+	return restored
 }
 
 // words returns text that does not repeat itself.

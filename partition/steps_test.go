@@ -115,6 +115,8 @@ func (g *stepper) act(random *rand.Rand) {
 	case n == 10: // the leader counts on the next turn to store this
 		g.r.DroppedEvents++
 		g.turn(result, nil, next)
+	case n == 11:
+		g.s = restoredStore(g.t, g.s)
 	case len(ids) > 1:
 		g.turn(result, nil)
 	default:
