@@ -150,7 +150,7 @@ dist: ## build archives, packages (also for npm and pip), images and bills of ma
 
 # It is not in tools/go.mod, where it would choose the version of x/tools for staticcheck.
 vuln: ## look for known vulnerabilities (needs the internet); ARGS go to govulncheck
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(value ARGS) ./...
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(value ARGS) ./...
 
 proto: ## generate the Go code in api/ (needs protoc; see scripts/generate.sh)
 	scripts/generate.sh
