@@ -28,9 +28,8 @@ race_build() {
     with_race list '' -export -test $whole_nodes >/dev/null
 }
 
-# race_test TAGS ARGUMENT… runs tests on one thread. In Go 1.26, all timers of a synctest bubble share one state of the
-# detector, which crashes if two threads use it at once. It still finds races, because it compares the order of accesses.
-race_test() { with_race test "$1" -cpu=1 -timeout 30m "${@:2}"; }
+# race_test TAGS ARGUMENT… runs tests with the race detector.
+race_test() { with_race test "$1" -timeout 30m "${@:2}"; }
 
 # shellcheck disable=SC2086
 race() {

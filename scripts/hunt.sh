@@ -11,8 +11,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 2
 long() { REPRISE_TEST_LONG=hunt go test -tags=long -count=1 -timeout=4h -artifacts -outputdir="$1" ./...; }
 exact() { go test -count=1 -timeout 60m -run TestExactRuns ./partition/leader -exact.seed=$((RANDOM << 15 | RANDOM)) -exact.runs=200; }
 outcomes() { go test -count=1 -timeout 0 -run TestHunt -tags=long ./internal/testing/outcomes -outcomes.hunt="${TIME:-10m}" -outcomes.keep="$1"; }
-# .ci/race.sh has the reason for -cpu=1.
-race() { REPRISE_TEST_LONG=1 go test -race -cpu=1 -tags=long -count=1 -timeout 4h ./partition/leader ./cluster/... ./raftlog/... ./worker ./reprisetest; }
+race() { REPRISE_TEST_LONG=1 go test -race -tags=long -count=1 -timeout 4h ./partition/leader ./cluster/... ./raftlog/... ./worker ./reprisetest; }
 
 [ $# -gt 0 ] || set -- long exact outcomes race
 for part; do
