@@ -184,7 +184,7 @@ func (in *inputs) eachItem(fn func(number int, input []byte) error) error {
 		return cli.Usage("%s: %w", in.name, err)
 	case text.N == 0:
 		return in.tooLarge(number)
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), err.Error() == "unexpected end of JSON input": // More leaves that one
 		err = errors.New("the file ends before the array does")
 	}
 	return cli.Usage("%s: item %d of the array, from line %d, is not JSON: %w", in.name, number, in.lineAfter(end), err)
