@@ -1,4 +1,5 @@
 // "npm run lint" runs this from the root of the repository, so that it also covers the example.
+// typescript-eslint needs the API of TypeScript 6, so package.json installs that beside the compiler.
 import js from "@eslint/js";
 import { defineConfig, globalIgnores } from "eslint/config";
 import ts from "typescript-eslint";

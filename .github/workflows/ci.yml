@@ -35,8 +35,12 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.27"
+          check-latest: true
           cache: false # root has its own
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
       # Root installs programs.
       - run: sudo env "PATH=$PATH" CI=true bash .ci/run ${{ matrix.sections }}
@@ -61,8 +65,12 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.27"
+          check-latest: true
           cache: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
       # Root also makes a network namespace for the chart.
       - run: sudo env "PATH=$PATH" CI=true bash .ci/run ${{ matrix.sections }}

@@ -1,7 +1,7 @@
 // Package javascript tests Reprise with the Durable Task SDK for JavaScript, as npm delivers it. It also runs
 // the tests of the TypeScript package and of its example, and tests "reprise mcp" with the official client.
 //
-//	scripts/javascript.sh                                     # once: installs the SDK and Node.js 22
+//	scripts/javascript.sh                                     # once: installs the SDK
 //	REPRISE_TEST_LONG=1 go test -v -tags=long ./e2e/javascript
 //	go test -v -run TestCases -tags=long ./e2e/javascript -cases=rewind  # only cases with this word in their name
 //	make javascript                                           # with a long storm and the slow cases

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	tune := func(c *cluster.Config) { c.WorkerOperationTimeout = 30 * time.Second }
 	guard := func(c *cluster.Config) { c.AccessFile = testcluster.Self().Extra }
 	testcluster.Main(map[string]func(){"node": func() { testcluster.RunNode(bind, tune, guard) }})
-	if _, err := open("../..", "."); err != nil {
+	if _, err := open("."); err != nil {
 		os.Exit(m.Run()) // each test reports that and starts no node, so do not wait for other packages
 	}
 	os.Exit(heavy.Run(m))

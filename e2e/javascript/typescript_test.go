@@ -21,7 +21,6 @@ func TestTypeScript(t *testing.T) {
 	dose.FullOnly(t, "builds the program, and starts Node.js")
 	source, example := Open(t, "../..", "typescript"), Open(t, "../..", "examples/typescript")
 	t.Setenv("REPRISE_BINARY", releases.Program(t, "cmd/reprise"))
-	t.Setenv("PATH", filepath.Dir(source.nodeJS)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 
@@ -36,10 +35,10 @@ func TestTypeScript(t *testing.T) {
 	t.Run("packed", func(t *testing.T) { passes(t, installed, "{agent,checkout}.test.ts") })
 
 	// These projects are folders of that one, so they share its packages.
-	tsc, err := filepath.Abs(filepath.Join(source.dir, "node_modules/typescript/bin/tsc"))
+	bin, err := filepath.Abs(filepath.Join(source.dir, "node_modules/.bin"))
 	must(t, err)
-	compile := func(t *testing.T, args ...string) {
-		output(t, installed.Command(ctx, append([]string{tsc, "--strict", "--skipLibCheck", "--target", "es2023"}, args...)...))
+	compile := func(t *testing.T, tsc string, args ...string) {
+		output(t, installed.Command(ctx, append([]string{filepath.Join(bin, tsc), "--strict", "--skipLibCheck", "--types", "node"}, args...)...))
 	}
 	t.Run("empty projects", func(t *testing.T) {
 		program, err := os.ReadFile("testdata/consumer.ts")
@@ -48,8 +47,9 @@ func TestTypeScript(t *testing.T) {
 			"esm/package.json": {Data: []byte(`{"type": "module"}`)}, "esm/main.ts": {Data: program},
 			"cjs/package.json": {Data: []byte(`{}`)}, "cjs/main.ts": {Data: program},
 		}))
-		compile(t, "--module", "commonjs", "--esModuleInterop", "--noEmit", "cjs/main.ts") // ignores "exports"
-		compile(t, "--module", "node16", "esm/main.ts", "cjs/main.ts")
+		// Before TypeScript 7, a project can ignore "exports".
+		compile(t, "tsc6", "--module", "commonjs", "--moduleResolution", "node10", "--ignoreDeprecations", "6.0", "--noEmit", "cjs/main.ts")
+		compile(t, "tsc", "--module", "node16", "esm/main.ts", "cjs/main.ts")
 		t.Setenv("NODE_OPTIONS", "--no-experimental-require-module") // as in Jest
 		passes(t, installed, "{esm,cjs}/main.js")
 	})
@@ -81,7 +81,7 @@ func packed(ctx context.Context, t *testing.T, source, example Project) Project 
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(dir, filepath.Base(file)), text, 0o600))
 	}
-	return Project{dir, example.nodeJS}
+	return Project{dir}
 }
 
 func output(t *testing.T, cmd *exec.Cmd) []byte {

@@ -48,7 +48,7 @@ func writeNPM(r release) error {
 	}
 	return r.writeTarball(npmName, map[string]any{
 		"bin": map[string]string{"reprise": "reprise.js"}, "main": "index.js", "types": "index.d.ts",
-		"engines": map[string]string{"node": ">=18"}, "optionalDependencies": optional,
+		"engines": map[string]string{"node": ">=26"}, "optionalDependencies": optional,
 	}, append(own, file{"reprise.js", 0o755, launcherCommand}, file{"index.js", 0o644, launcherModule}, file{"index.d.ts", 0o644, launcherTypes}))
 }
 

@@ -1,4 +1,3 @@
-import { isNativeError } from "node:util/types";
 import type { Duration } from "./options.ts";
 
 // The SDK sends an error's name as the type of the failure. The names are literals, because bundlers rename classes.
@@ -48,5 +47,5 @@ export class RequestError extends Error {
 
 export function asError(thrown: unknown): Error {
   // In Jest, the errors of Node.js itself have another class Error.
-  return thrown instanceof Error || isNativeError(thrown) ? thrown : new Error(String(thrown));
+  return thrown instanceof Error || Error.isError(thrown) ? thrown : new Error(String(thrown));
 }
