@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/valuewatch"
 	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -304,6 +305,17 @@ func (lazyFile) Sync() error                { return nil }
 func (lazyFile) SyncData() error            { return nil }
 func (lazyFile) SyncTo(int64) (bool, error) { return false, nil }
 
+// lazyValues does not sync the files of values, so nodes acknowledge values too early.
+type lazyValues struct{ vfs.FS }
+
+func (d lazyValues) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := d.FS.OpenReadWrite(name, c, opts...)
+	if err == nil && valuewatch.IsFile(name) {
+		f = lazyFile{f}
+	}
+	return f, err
+}
+
 // keepApplied writes the newest applied record of each replica beside an older state, as if
 // the two were not written together.
 func keepApplied(process *wholenode.Node, disk vfs.FS) error {
@@ -317,7 +329,7 @@ func keepApplied(process *wholenode.Node, disk vfs.FS) error {
 		return err
 	}
 	for p := uint32(1); p <= simPartitions; p++ {
-		key := append(binary.BigEndian.AppendUint32(nil, p), 0) // table 0 holds only this record
+		key := append(binary.BigEndian.AppendUint32(nil, p), 0) // of the applied record
 		if value, err := (reader{process.State(), process.Values()}).Get(key); err == nil && value != nil {
 			_ = db.Set(key, value, pebble.NoSync)
 		}

@@ -20,7 +20,7 @@ const raftDir = "/data/raft"
 type fileKind struct {
 	pattern string
 	newest  bool // the older files are not in use
-	padded  bool // most of the file is zeros that nobody reads
+	padded  bool // much of the file may be zeros that nobody reads
 }
 
 // fileKinds lacks blob files, because the stores keep all values in their tables. [checkKinds] notices if that changes.
@@ -33,6 +33,7 @@ var fileKinds = []fileKind{
 	{pattern: "log/MANIFEST-*", newest: true},
 	{pattern: "*/OPTIONS-*"},
 	{pattern: "marks", padded: true},
+	{pattern: "values/*.values", padded: true},
 }
 
 func (k fileKind) has(file string) bool {
@@ -85,10 +86,10 @@ func (k fileKind) flip(disk vfs.FS, rng *rand.Rand) (b flippedBit, err error) {
 	return b, err
 }
 
-// filesWithData returns the files of both stores and the marks, sorted.
+// filesWithData returns the files of both stores, those of values, and the marks, sorted.
 func filesWithData(disk vfs.FS) ([]string, error) {
 	files := []string{path.Join(raftDir, "marks")}
-	for _, store := range []string{"log", "state"} {
+	for _, store := range []string{"log", "state", "values"} {
 		names, err := disk.List(path.Join(raftDir, store))
 		if err != nil {
 			return nil, err

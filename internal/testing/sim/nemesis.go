@@ -90,6 +90,7 @@ var errQuiet = errors.New("sim: nothing was injected")
 var faults = []fault{
 	{"crash", 3, (*nemesis).strikeCrash},
 	{"power cut", 1, (*nemesis).strikePowerCut},
+	{ambushFault, 2, (*nemesis).strikeAmbush},
 	{"stop", 1, (*nemesis).strikeStop},
 	{"pause", 1, (*nemesis).strikePause},
 	{"lost disk", 1, (*nemesis).strikeLostDisk},

@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/valuewatch"
 	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -204,8 +206,7 @@ func (r *placeReport) readLane(state reader, from, to uint32) (failed error) {
 func (w *placeWatch) take(n *node, p uint32, r *placeReport, err error) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	damage, flipped := pebble.ExtractDataCorruptionInfo(err), w.flipped.Load()
-	if err != nil && (damage == nil || flipped == nil || *flipped != nodeFile{n, damage.Path}) {
+	if flipped := w.flipped.Load(); err != nil && (flipped == nil || flipped.node != n || !isDamageOf(flipped.path, err)) {
 		w.first = cmp.Or(w.first, fmt.Sprintf("read the queues of partition %d: %v", p, err))
 	}
 	if known := w.reports[p]; w.first != "" || known != nil && known.epoch > r.epoch {
@@ -222,6 +223,14 @@ func (w *placeWatch) take(n *node, p uint32, r *placeReport, err error) bool {
 		w.first = w.flaw()
 	}
 	return true
+}
+
+// isDamageOf reports whether an error says that a table, or a file of values, is damaged.
+func isDamageOf(path string, err error) bool {
+	if damage := pebble.ExtractDataCorruptionInfo(err); damage != nil {
+		return damage.Path == path
+	}
+	return pebble.IsCorruptionError(err) && valuewatch.IsFile(path) && strings.Contains(err.Error(), path)
 }
 
 // flaw compares what the runs have with what the queues count. They may differ only while a message between them is

@@ -36,6 +36,8 @@ func TestPlantedBugs(t *testing.T) {
 		{"one proposal refused in the middle", func() Bug { return Bug{Replica: raftlog.Faults{SkipSequenceCheck: true}} }},
 		{"answers to requests are forgotten", func() Bug { return inLog(func(l leader.Log) leader.Log { return changedLog{l, withoutAnswers} }) }},
 		{"skipped fsync", func() Bug { return Bug{Disk: func(fs vfs.FS) vfs.FS { return lazyDisk{fs} }} }},
+		{"a value is acknowledged before its fsync", func() Bug { return Bug{Disk: func(fs vfs.FS) vfs.FS { return lazyValues{fs} }} }},
+		{"a value is collected while the log needs it", func() Bug { return Bug{Replica: raftlog.Faults{SweepLoggedValues: true}} }},
 		{"applied index outside the batch", func() Bug { return Bug{Crashed: keepApplied} }},
 		{"a replica from a backup that votes", func() Bug { return Bug{Backup: true, Replica: raftlog.Faults{TrustOldDisks: true}} }},
 		{"messages recorded as received before they are stored", func() Bug { return Bug{Leader: (&hastyLanes{sent: map[lane]uint64{}}).plant} }},

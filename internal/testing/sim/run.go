@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/testing/valuewatch"
 )
 
 // Options say what is simulated.
@@ -80,6 +81,7 @@ type Report struct {
 	Leaderships int
 	Stale       uint64 // entries refused at apply
 	Effects     int    // of activities
+	Values      valuewatch.Counts
 	Faults      map[string]int
 	Problems    []string
 }
@@ -109,6 +111,9 @@ const (
 	minExplained   = 500
 	minFollowed    = 500
 	minRestored    = 500
+	minStaged      = 50
+	minMoved       = 50
+	minAmbushes    = 5
 )
 
 // Void says what happened too rarely. It returns "" if the run proves something.
@@ -172,6 +177,12 @@ func (r Report) Void() string {
 	if r.Restored < minRestored {
 		void = append(void, fmt.Sprintf("%d restored orchestrations, at least %d are needed", r.Restored, minRestored))
 	}
+	if r.Values.Staged < minStaged || r.Values.Moved < minMoved {
+		void = append(void, fmt.Sprintf("%v; at least %d staged payloads and %d files with live values are needed", r.Values, minStaged, minMoved))
+	}
+	if n := r.Faults[ambushFault]; n < minAmbushes {
+		void = append(void, fmt.Sprintf("%d crashes between a value and its entry, at least %d are needed", n, minAmbushes))
+	}
 	if r.Stale < minStale {
 		void = append(void, fmt.Sprintf("%d refused stale entries, at least %d are needed", r.Stale, minStale))
 	}
@@ -184,7 +195,7 @@ func (r Report) String() string {
 	fmt.Fprintf(&b, "seed %d: %d nodes with faults for %v: %d acknowledged starts, %d unknown, %d that collected events, %d payments and audits, %d canceled, %d that were updated, %d rewinds, %d decisions, %d reruns, %d freed by hand, %d on workers, %d scheduled times, %d lists, %d explanations, %d watched to their end, %d requests with a new time, %d restored from a backup, %d leaderships, %d stale entries refused, %d effects of activities, %d of them on Go workers\n",
 		r.Options.Seed, r.Options.Nodes, r.Options.Life, r.Acked, r.Unknown, r.Listed, r.Banked, r.Canceled, r.Books, r.Rewound, r.Decided, r.Rerun, r.Freed, r.OnWorkers, r.OnTime, r.Lists, r.Explained, r.Followed, r.Restamped, r.Restored, r.Leaderships, r.Stale, r.Effects, r.OnGoWorkers)
 	fmt.Fprintf(&b, "%d runs under old rules, %d admitted by queues, %d attempts with a permit, %d items of streams, %d retracted, %d kept at heartbeats\n", r.OldRules, r.Admitted, r.Permitted, r.Streamed, r.Retracted, r.Resumed)
-	b.WriteString("faults:")
+	fmt.Fprintf(&b, "%v\nfaults:", r.Values)
 	for _, name := range slices.Sorted(maps.Keys(r.Faults)) {
 		fmt.Fprintf(&b, " %s %d", name, r.Faults[name])
 	}
@@ -224,7 +235,7 @@ func Run(o Options) Report {
 		r := Report{
 			Options: o, Acked: len(load.acked), OldRules: load.oldRuns, Unknown: load.unknown, Listed: len(load.collected), Banked: len(load.banked), Canceled: len(load.canceled), Books: len(load.books), Rewound: int(load.rewound.Load()), Decided: int(load.decided.Load()), Rerun: len(load.reruns), Freed: len(load.freed), OnWorkers: len(load.errands), OnTime: load.onTime, Lists: int(load.listed.Load()), Explained: int(load.explained.Load()), Followed: int(load.followed.Load()), Restamped: int(load.restamped.Load()), Leaderships: world.leaderships.count(),
 			Streamed: load.chats.words, Retracted: load.chats.retracted, Resumed: load.chats.resumed,
-			Admitted: world.places.countAdmitted(), Permitted: world.permits.countPermitted(), Stale: world.staleRejected(), OnGoWorkers: onGoWorkers, Faults: hurt.done, Problems: load.problems,
+			Admitted: world.places.countAdmitted(), Permitted: world.permits.countPermitted(), Stale: world.staleRejected(), OnGoWorkers: onGoWorkers, Values: world.values.Counts(), Faults: hurt.done, Problems: load.problems,
 		}
 		if world.fleet != nil {
 			world.fleet.addFaults(r.Faults)
@@ -260,6 +271,7 @@ func Run(o Options) Report {
 		clients.Go(func() { load.client(860+i, o.Seed).useLimiters(ctx) })
 	}
 	clients.Go(func() { load.client(870, o.Seed).tuneLimiter(ctx) })
+	clients.Go(func() { load.client(875, o.Seed).publishDocuments(ctx) })
 	for i := range o.Chatters {
 		clients.Go(func() { load.client(880+i, o.Seed).startChats(ctx) })
 	}
@@ -303,6 +315,7 @@ func Run(o Options) Report {
 		what string
 		run  func()
 	}{
+		{"files of values", load.checkValueFiles},
 		{"explanations", load.checkExplanations},
 		{"ends", load.checkEnds},
 		{"strays", func() { load.addStrays(); load.checkEnds() }},
@@ -310,6 +323,7 @@ func Run(o Options) Report {
 		{"queues", load.checkQueues},
 		{"limiters", load.checkLimiters},
 		{"collections", load.checkCollections},
+		{"documents", load.checkDocuments},
 		{"senders", load.checkSenders},
 		{"bank", load.checkBank},
 		{"journals", load.checkJournals},
@@ -330,7 +344,9 @@ func Run(o Options) Report {
 		{"purged", load.checkPurged},
 		{"lanes", load.checkLanes},
 		{"zones", load.checkZones},
+		{"system group", load.checkSystemGroup},
 		{"replicas", load.checkReplicas},
+		{"files of values, again", load.checkValueFiles},
 	} {
 		if load.enough() {
 			break

@@ -59,7 +59,7 @@ func TestSimulation(t *testing.T) {
 			})
 		}
 	})
-	var sum Report
+	sum := Report{Faults: map[string]int{}}
 	for _, r := range slices.Repeat(reports, dose.Hunt(8, 1)) { // 12 minutes instead of 42 must reach an eighth of the bounds
 		sum.Acked += r.Acked
 		sum.OldRules += r.OldRules
@@ -83,15 +83,26 @@ func TestSimulation(t *testing.T) {
 		sum.Explained += r.Explained
 		sum.Followed += r.Followed
 		sum.Restored += r.Restored
+		sum.Values = sum.Values.Plus(r.Values)
 	}
-	if dose.Full() && sum.Stale < minStale { // a few short lives may never draw the fault that causes them
+	for _, r := range reports {
+		sum.Faults[ambushFault] += r.Faults[ambushFault]
+	}
+	// A few short lives may hardly draw a fault. Then it gets a life of its own.
+	lifeWith := func(fault string) (r Report) {
 		o := all
-		o.Life, o.Faults = 2*time.Minute, []string{"refused proposals"}
+		o.Life, o.Faults = 2*time.Minute, []string{fault}
 		synctest.Test(t, func(t *testing.T) {
-			r := Run(o)
+			r = Run(o)
 			checkReport(t, r)
-			sum.Stale += r.Stale
 		})
+		return r
+	}
+	if dose.Full() && sum.Stale < minStale {
+		sum.Stale += lifeWith("refused proposals").Stale
+	}
+	if dose.Full() && sum.Faults[ambushFault] < minAmbushes {
+		sum.Faults[ambushFault] += lifeWith(ambushFault).Faults[ambushFault]
 	}
 	if void := sum.Void(); dose.Full() && void != "" {
 		t.Errorf("the run is void: %s", void)

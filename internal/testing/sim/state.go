@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/internal/valuefiles"
 	"github.com/reprise-run/reprise/partition"
@@ -126,6 +127,24 @@ func (l *workload) equalReplicas(p uint32) string {
 		}
 	}
 	return problem
+}
+
+// checkSystemGroup changes the layout. Partitions go on without the system group, so nothing else would miss it.
+func (l *workload) checkSystemGroup() {
+	ctx, cancel := context.WithTimeout(context.Background(), healTime)
+	defer cancel()
+	settings := &history.HubSettings{Retain: history.Retention{Completed: time.Hour}}
+	for {
+		asking, cancel := context.WithTimeout(ctx, 10*time.Second)
+		err := l.world.running(0).SetTaskHub(asking, "unused", settings)
+		if cancel(); err == nil {
+			return
+		}
+		if !pause(ctx, time.Second) {
+			l.complain("the layout cannot be changed %v after the last fault: %v", healTime, err)
+			return
+		}
+	}
 }
 
 // checkLanes waits until all messages between partitions are received, and deleted by their senders (G9).

@@ -61,6 +61,7 @@ type workload struct {
 	unknown   int // starts of unknown outcome
 	collected []collecting
 	banked    []banking
+	published []publishing // and not purged
 	senders   []api.InstanceRef
 	counted   map[int]*counting // by client
 	canceled  []cancelling
@@ -103,7 +104,7 @@ func (l *workload) enough() bool {
 // endEarly ends the faults when there are enough problems.
 func (l *workload) endEarly(ctx context.Context, end func()) {
 	for pause(ctx, time.Second) {
-		if l.enough() {
+		if l.enough() || l.world.lostValue.Load() != nil {
 			end()
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/testing/valuewatch"
 	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
@@ -37,6 +38,9 @@ type World struct {
 	leaderships leaderships
 	places      *placeWatch
 	permits     *permitWatch
+	values      valuewatch.Watch
+	ambush      atomic.Pointer[ambush] // nil while the nemesis waits for no value
+	lostValue   atomic.Pointer[string] // the first file in which a node has missed a value
 
 	// Until upgrade, nodes that start have this release or the one before it.
 	upgrade time.Time
@@ -102,7 +106,6 @@ type node struct {
 func newWorld(seed uint64, nodes int, partitions uint32, registry func(peer.NodeID) *reprise.Registry, bug Bug, logger *slog.Logger) *World {
 	w := &World{
 		rng:        rand.New(rand.NewPCG(seed, 1)),
-		logger:     logger,
 		registry:   registry,
 		bug:        bug,
 		strikes:    make(chan struct{}, 1),
@@ -112,6 +115,7 @@ func newWorld(seed uint64, nodes int, partitions uint32, registry func(peer.Node
 		partitions: partitions,
 		permits:    newPermitWatch(),
 	}
+	w.values.At, w.values.Damaged, w.logger = w.atValue, w.noteDamaged, w.values.Logger(logger)
 	dice := rand.New(rand.NewPCG(seed, 2))
 	var mu sync.Mutex // guards dice
 	happens := func(limit uint64) bool {
@@ -184,7 +188,7 @@ func (w *World) start(n *node) error {
 		Partitions:      int(w.partitions),
 		OperationWait:   operationWait,
 		StopGrace:       stopGrace,
-		FS:              disk,
+		FS:              w.values.Disk(string(n.name), disk),
 		Clock:           n.clock.read,
 		Network:         w.network.Node(n.name),
 		Members:         w.gossip.node(),
@@ -196,6 +200,7 @@ func (w *World) start(n *node) error {
 		TuneLeader: func(c *leader.Config) {
 			w.places.plant(c, n)
 			w.permits.plant(c)
+			c.Stage = w.values.Stage(string(n.name), c.Stage)
 			if w.bug.Leader != nil {
 				w.bug.Leader(c)
 			}
