@@ -41,6 +41,8 @@ type call struct {
 	Time    int64   `json:",omitempty"`
 	Since   int64   `json:",omitempty"` // the last result of a schedule
 	Revised bool    `json:",omitempty"`
+
+	Attachment string `json:",omitempty"`
 }
 
 func heldLimiter(path string) reprise.Limiter {
@@ -62,6 +64,9 @@ func (f frame) activity(o *reprise.Orchestration, s Step) (r receipt, err error)
 	}
 	if s.has(Dated) {
 		in.Time = o.Now().UnixMicro()
+	}
+	if slices.Contains(f.trial.with, Attachments) {
+		in.Attachment = attachmentOf(s.Path)
 	}
 	if s.has(Bulky) {
 		return f.bulkyActivity(o, s, in)
@@ -163,7 +168,7 @@ func (c code) bindActivities(r *reprise.Registry) {
 // begin writes down a request to a service. It returns nil if the process is dead.
 func (c code) begin(ctx context.Context, in call, undo bool) *request {
 	o := c.order(in.Path)
-	q := request{call: in, undo: undo, host: c.process.host.name, release: c.process.release}
+	q := request{call: c.detach(in), undo: undo, host: c.process.host.name, release: c.process.release}
 	if o.steps[in.Path].Do != Check { // a local activity that never asks for its key takes another way
 		a := reprise.Attempt(ctx)
 		q.key, q.instance, q.attempt = a.Key, a.Instance, a.Number

@@ -242,6 +242,10 @@ const (
 	FarApart Feature = "FarApart" // messages between nodes are slow, so more happens during a commit
 	Crowded  Feature = "Crowded"  // attempts wait for slots, and their queues move to the disk
 	Canary   Feature = "Canary"   // with Workers, and unless a release is bad: release 2 gets half of the runs
+
+	Attachments Feature = "Attachments" // the inputs of most activities are large values, and logs are short, so that files are swept
+	Ambush      Feature = "Ambush"      // nodes crash between the write of a value and its entry
+	LostDisk    Feature = "LostDisk"    // the first of these loses its disk
 )
 
 // Settings for rewinds.
@@ -409,6 +413,10 @@ var catalog = []struct {
 
 	{guarded: true, role: asOption, percent: 80, all: features{Mapped}, on: features{Parallel}},
 	{guarded: true, role: asOption, percent: 60, all: features{Joined}, on: features{Parallel}, without: features{Mapped, TwoAtOnce}},
+
+	{role: asSetting, percent: 15, all: features{Attachments}},
+	{role: asSetting, percent: 30, all: features{Ambush}},
+	{role: asSetting, percent: 50, all: features{LostDisk}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/oldrules"
+	"github.com/reprise-run/reprise/internal/testing/valuewatch"
 	"github.com/reprise-run/reprise/outbox"
 )
 
@@ -36,6 +37,9 @@ type Result struct {
 	Met [][]Feature
 	// Rewinds has the tally of each program.
 	Rewinds []Tally
+	// Values says what the nodes have done with large values, and Ambushes how often one has crashed before an entry.
+	Values   valuewatch.Counts
+	Ambushes int
 }
 
 // trial is one run of a case. It is safe for concurrent use.
@@ -66,7 +70,9 @@ func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 		ctx, cancel := context.WithCancel(t.Context())
 		r := &trial{world: &world{t: t, ctx: ctx, with: c.With}, orders: map[string]*order{}, patience: c.patience(), restored: make(chan struct{})}
 		r.telemetry = &telemetry{t: t}
-		r.log = r.telemetry.watch(log)
+		r.log = r.values.Logger(r.telemetry.watch(log))
+		r.values.At = r.atValue
+		r.values.Damaged = func(path string) { t.Errorf("a node has missed a value in %s", path) }
 		r.code, r.codec = r.registry, reprise.JSON
 		if c.has(CodecFails) || c.has(CodecOutage) {
 			r.codec = codec{r}
@@ -79,6 +85,7 @@ func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 		defer r.close()
 		defer cancel()
 		r.prepare(c)
+		r.ambushes.armed.Store(c.has(Ambush) && !c.has(Invoices)) // a restored cluster begins with one disk
 		var running sync.WaitGroup
 		if c.has(Invoices) {
 			r.beforeRestore.Add(len(orders))
@@ -96,6 +103,7 @@ func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 		}
 		running.Wait()
 		r.checkMetrics()
+		result.Values, result.Ambushes = r.values.Counts(), int(r.ambushes.done.Load())
 		for _, o := range orders {
 			o.addTo(&result)
 		}

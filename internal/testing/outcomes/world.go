@@ -24,6 +24,8 @@ import (
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/roster"
+	"github.com/reprise-run/reprise/internal/testing/valuewatch"
+	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 	"github.com/reprise-run/reprise/worker"
 )
@@ -62,6 +64,8 @@ type world struct {
 	planned chan struct{}  // has a token during a planned restart
 
 	telemetry *telemetry
+	values    valuewatch.Watch
+	ambushes  ambushes
 
 	mu       sync.Mutex // guards the fields below, and the fields of hosts and processes
 	troubles []*trouble
@@ -198,13 +202,17 @@ func (w *world) launchNode(p *process) (err error) {
 	p.members, p.door = &gossip{Membership: w.roster.Process(), self: p.host, nodes: w.nodes}, bufconn.Listen(64<<10)
 	cfg := cluster.Config{
 		Name: name, DataDir: dataDir, APIAddr: name + ":4001", Partitions: 2, BootstrapExpect: nodeCount, Logger: w.log,
-		FS: p.host.disk, Network: w.network.Node(peer.NodeID(name)), Members: p.members, Program: "server", Spans: w.telemetry.span,
+		FS: w.values.Disk(name, p.host.disk), Network: w.network.Node(peer.NodeID(name)), Members: p.members, Program: "server", Spans: w.telemetry.span,
 		OnFatal: func(err error) { w.t.Errorf("node %s has failed: %v", name, err) },
 		TuneRaft: func(c *raftlog.Config) {
 			c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = raftPace, raftPace, raftPace, raftPace
 			c.MemTableBytes, c.CacheBytes, c.CompactAtOnce = 256<<10, 8<<20, true
-			c.ValueFilesFrom, c.ValueFileBytes = 2<<10, 256<<10
+			c.ValueFilesFrom, c.ValueFileBytes = valueBytes, 256<<10
+			if slices.Contains(w.with, Attachments) {
+				c.ValueFileBytes, c.SnapshotLogBytes, c.TrailingLogBytes, c.TruncateEntries = 16<<10, 128<<10, 32<<10, 20
+			}
 		},
+		TuneLeader: func(c *leader.Config) { c.Stage = w.values.Stage(name, c.Stage) },
 	}
 	if slices.Contains(w.with, Replays) {
 		cfg.KeptExecutions = -1
