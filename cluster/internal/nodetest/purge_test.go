@@ -4,10 +4,10 @@ package nodetest
 
 import (
 	"bytes"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/valuewatch"
 )
 
 var (
@@ -65,15 +66,28 @@ func filesWith(t *testing.T, fs vfs.FS, dir, text string) (found []string) {
 // TestPurgeLeavesNoByte purges an instance and its child, and looks for their payload in all files of all
 // nodes. Before the stores are compacted, it is there.
 func TestPurgeLeavesNoByte(t *testing.T) {
+	for name, size := range map[string]int{"small": 26, "in a file": 40 << 10, "staged": 300 << 10} {
+		t.Run(name, func(t *testing.T) { purgeAndSearch(t, size) })
+	}
+}
+
+func purgeAndSearch(t *testing.T, size int) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.bind = bindSecretive
 		for _, n := range []string{"a", "b", "c"} {
 			w.start(n, 3)
 		}
 		w.ready()
-		secret := rand.Text()
+		secret, neighbour := randomText(1, size), randomText(2, size)
+		search := func(node string) (files []string) {
+			for at := 0; at+26 <= size; at += 32 << 10 { // a long payload has several rows
+				files = append(files, filesWith(t, w.disks[node], "/data", secret[at:at+26])...)
+			}
+			return files
+		}
 		for i := range 8 { // in several partitions
 			w.run(w.nodes["a"], w.nodes["b"], startOf("confide", fmt.Sprint("s", i), secret))
+			w.run(w.nodes["a"], w.nodes["b"], startOf("keep", fmt.Sprint("k", i), neighbour)) // it shares their files
 		}
 		w.run(w.nodes["a"], w.nodes["b"], startOf("chain", "other", 3))
 		for i := range 8 {
@@ -92,8 +106,8 @@ func TestPurgeLeavesNoByte(t *testing.T) {
 			}
 		}
 		for _, name := range []string{"a", "b", "c"} {
-			if len(filesWith(t, w.disks[name], "/data", secret)) == 0 {
-				t.Errorf("%s: the payload is gone before the stores are compacted, so this test shows nothing", name)
+			if files := search(name); len(files) == 0 || slices.ContainsFunc(files, valuewatch.IsFile) != (size > 32<<10) {
+				t.Errorf("%s has the payload in %v before the stores are compacted, so this test shows nothing", name, files)
 			}
 		}
 		for _, name := range []string{"a", "b", "c"} {
@@ -103,13 +117,16 @@ func TestPurgeLeavesNoByte(t *testing.T) {
 			}
 		}
 		for _, name := range []string{"a", "b", "c"} {
-			if files := filesWith(t, w.disks[name], "/data", secret); len(files) > 0 {
+			if files := search(name); len(files) > 0 {
 				t.Errorf("%s still has the payload in %s", name, strings.Join(files, ", "))
 			}
 		}
 		got, err := w.nodes["c"].Status(w.within(time.Minute), api.StatusRequest{Instance: api.InstanceRef{Hub: "default", ID: "other"}})
 		if err != nil || got.Status != history.Completed {
 			t.Errorf("an instance that was not purged: %v, %v", got.Status, err)
+		}
+		for i := range 8 {
+			wantOutput(w, w.nodes["c"], fmt.Sprint("k", i), neighbour)
 		}
 		w.run(w.nodes["a"], w.nodes["b"], startOf("chain", "after", 3))
 	})

@@ -114,10 +114,14 @@ func fillAndPurge(t *testing.T, w *testCluster, pause time.Duration) {
 		n = fill(diskBytes / inputBytes)
 		time.Sleep(time.Minute) // the node frees what it can
 	}
+	before := valueFileBytes(a)
 	if purged := changeAll(w, history.Purge, history.Completed); purged != int64(stored) || stored*inputBytes < diskBytes/4 {
 		t.Errorf("the disk took %d runs, and %d were purged", stored, purged)
 	}
 	time.Sleep(time.Minute) // likewise
+	if after := valueFileBytes(a); before < diskBytes/4 || after > before/8 {
+		t.Errorf("the files of values had %d bytes before the purge, and have %d", before, after)
+	}
 	if u, err := disk.GetDiskUsage(""); err != nil || fill(10) != 10 {
 		t.Errorf("after the purge of %d runs, starts are refused with %+v, %v", stored, u, err)
 	} else {
