@@ -235,7 +235,8 @@ func (h *Host) checkLoggedValue(id valuefiles.File, v entryValue) error {
 		return damage
 	}
 	now, err := h.log.valuesOf(GroupID(id.Group), v.index, v.index+1)
-	if slices.Contains(now, v) { // otherwise it was deleted meanwhile, with its file
+	// A sweep deletes a file after its entries, but the removal of a replica deletes it before them.
+	if slices.Contains(now, v) && h.values.Has(id) {
 		h.values.NoteDamaged(id, damage)
 	}
 	return err

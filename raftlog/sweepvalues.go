@@ -137,6 +137,9 @@ func (l *groupLog) firstStored() (uint64, error) {
 
 // emptyFile moves the live values of a file into their rows, if the file has enough garbage.
 func (g *Group) emptyFile(c valuefiles.Candidate, kind sweepKind) (live int64, empty bool, err error) {
+	if g.isClosed() { // the file may be that of its successor, whose log the sweep has not seen
+		return 0, false, nil
+	}
 	h := g.host
 	owners, err := valuefiles.Owners(h.state, c.File)
 	if err == nil {
