@@ -33,3 +33,16 @@ func TestRewindOfACallThatWasTooLarge(t *testing.T) {
 		})
 	}
 }
+
+// Go code may pass an input of that size. If its activity fails, the rewind keeps the call and runs it again.
+func TestRewindOfAFailedCallWithALargeInput(t *testing.T) {
+	for _, size := range []int{1, history.OldPayloadBytes + 1} {
+		g, failure := newAgent(t, new(PayloadCache), nil, call(make(history.Payload, size))), &history.Failure{Message: "closed"}
+		g.turn([]history.Body{&history.TaskFailed{TaskID: 0, Failure: failure}}, &history.ExecutionCompleted{Status: history.Failed, Failure: failure})
+		fx, err := Rewind(g.s, anAddress, g.r, RewindOptions{}, at(0))
+		must(t, err)
+		if g.r.Episodes != 1 || len(fx.Tasks) != 1 {
+			t.Errorf("an input of %d bytes: the history keeps %d episodes, and %d activities run again; want 1 each", size, g.r.Episodes, len(fx.Tasks))
+		}
+	}
+}

@@ -21,6 +21,8 @@ type Past struct {
 	Execution   history.ExecutionID // the last one
 	forkedIn    int64               // the episode with which a fork began; 0: it is no fork
 	gaveUp      int64               // see [history.Note]
+	// OnWorker is set if an SDK of the Durable Task protocol has run the code. It records only the text of an error.
+	OnWorker bool
 	// LacksRewind is set if the last rewind has no event. Before release 0.5, an end by the server dropped that.
 	LacksRewind bool
 	wasRewound  bool // it has the event of a rewind

@@ -17,8 +17,6 @@ type Options struct {
 	Below []history.ChildPoint
 	// KeepsCancellation is set if only the permission to repeat steps lets the run forget that it was canceled.
 	KeepsCancellation bool
-	// OnWorker is set if an SDK of the Durable Task protocol has run the code. It records only the text of an error.
-	OnWorker bool
 	// FailuresOnly is set if the point must be a failure or an expired wait.
 	FailuresOnly bool
 	// Held are the decisions that an earlier rewind still held back when the server ended the run.

@@ -105,7 +105,7 @@ func (p *Past) wayToFailure(o Options) Way {
 	failures, canceled := p.failures()
 	settled := p.settled(w.Cut)
 	named, rest := p.wrapped(failures), ""
-	if o.OnWorker {
+	if p.OnWorker {
 		named, rest = p.printed(failures)
 	}
 	if o.KeepsCancellation && p.canceledIn() == canceled {
@@ -121,7 +121,7 @@ func (p *Past) wayToFailure(o Options) Way {
 			goTo(p.failedIn(d), history.PointFailedStep, d)
 		}
 	}
-	goTo(p.codecFailedIn(settled, rest, o), history.PointFailedStep, nil)
+	goTo(p.codecFailedIn(settled, rest), history.PointFailedStep, nil)
 	goTo(canceled, history.PointEnded, nil)
 	w.Cut = max(w.Cut, p.forkedIn) // what was before belongs to another instance, too
 	return w
@@ -129,11 +129,11 @@ func (p *Past) wayToFailure(o Options) Way {
 
 // codecFailedIn returns the first episode, not before from, with a recorded error of the codec, or else one beyond the
 // history. The code would get that error again as long as the history has it. Where text counts, it must name the error.
-func (p *Past) codecFailedIn(from int64, text string, o Options) int64 {
+func (p *Past) codecFailedIn(from int64, text string) int64 {
 	first := int64(len(p.Rows))
 	for row := first - 1; row >= from; row-- {
 		for _, e := range p.Rows[row] {
-			if message := codecs.TextOf(e.Body); message != "" && (!o.OnWorker || strings.Contains(text, message)) {
+			if message := codecs.TextOf(e.Body); message != "" && (!p.OnWorker || strings.Contains(text, message)) {
 				first, text = row, strings.Replace(text, message, "", 1)
 			}
 		}
@@ -251,15 +251,15 @@ func (p *Past) WasInterrupted() bool {
 	return rewound && byServer
 }
 
-// failedIn returns the episode to which a rewind goes back to repair a failure. An invalid call would fail again, so
-// the code must make it anew. A further try may be refused for what became of the earlier ones, so these begin anew.
+// failedIn returns the episode to which a rewind goes back to repair a failure. A worker's invalid call would fail again,
+// so the code must make it anew. A further try may be refused for what became of the earlier ones, so these begin anew.
 func (p *Past) failedIn(d *Decision) int64 {
 	if b, ok := d.Body.(*history.TaskScheduled); ok && b.Options != nil && b.Options.Refused != nil {
 		if first := p.Decisions[d.ID-b.SinceFirst]; first != nil && first.Failed() {
 			d = first
 		}
 	}
-	if d.Local != nil || decision.RefusedCall(d.Event) != nil {
+	if d.Local != nil || p.OnWorker && decision.RefusedCall(d.Event) != nil {
 		return d.Row
 	}
 	return d.OutcomeRow
