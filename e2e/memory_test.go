@@ -54,11 +54,14 @@ var (
 	// spreader gives a MiB each to so many activities at once, and returns the sum of their lengths.
 	spreader = reprise.NewOrchestrator[int, int]("memory.spreader")
 	weigh    = reprise.NewActivity[reprise.Raw, int]("memory.weigh")
+	// forwarder passes the largest result on to weigh.
+	forwarder = reprise.NewOrchestrator[int, int]("memory.forwarder")
+	download  = reprise.NewActivity[int, reprise.Raw]("memory.download")
 )
 
-// noise returns a MiB that cannot be compressed.
-func noise(seed int) reprise.Raw {
-	data := make(reprise.Raw, mib)
+// noise returns data that cannot be compressed.
+func noise(seed, sizeBytes int) reprise.Raw {
+	data := make(reprise.Raw, sizeBytes)
 	_, _ = rand.NewChaCha8([32]byte{byte(seed)}).Read(data) // never fails
 	return data
 }
@@ -81,7 +84,17 @@ func bindMemory(r *reprise.Registry, gate string) {
 		_, err := goOn.Await(o)
 		return sum, err
 	})
-	reprise.Bind(r, fetch, func(_ context.Context, seed int) (reprise.Raw, error) { return noise(seed), nil })
+	reprise.Bind(r, fetch, func(_ context.Context, seed int) (reprise.Raw, error) { return noise(seed, mib), nil })
+	reprise.Bind(r, forwarder, func(o *reprise.Orchestration, seed int) (int, error) {
+		document, err := download.Call(o, seed)
+		if err != nil {
+			return 0, err
+		}
+		return weigh.Call(o, document)
+	})
+	reprise.Bind(r, download, func(_ context.Context, seed int) (reprise.Raw, error) {
+		return noise(seed, history.MaxPayloadBytes), nil
+	})
 	reprise.Bind(r, spreader, func(o *reprise.Orchestration, count int) (sum int, _ error) {
 		var calls []reprise.Future[int]
 		for range count {
@@ -127,6 +140,19 @@ func TestMemoryWithLargestRequests(t *testing.T) {
 	})
 	c.note("read")
 	c.finish(count, len(input))
+}
+
+// TestMemoryWithLargestResults: activities return the largest payload, two at a time, and others get it.
+func TestMemoryWithLargestResults(t *testing.T) {
+	dose.ProofOnly(t, "starts processes")
+	c := startLimited(t, forMegabytes, 0)
+	c.check(os.WriteFile(c.gate, nil, 0o600))
+	c.each(6**memoryScaleFlag, 2, func(i int) error {
+		if _, err := client.Run(c.ctx, c.api, forwarder, i, client.WithID(numbered(i))); err != nil {
+			return err
+		}
+		return c.expect(i, history.MaxPayloadBytes)
+	})
 }
 
 // TestMemoryWithLargeHistories: after a restart, histories that have about a node's memory together get an event each.
