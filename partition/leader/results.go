@@ -2,7 +2,6 @@ package leader
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/api"
@@ -68,9 +67,8 @@ func (r *result) handle(l *loop) error {
 	if in.activitiesAreAwaited() {
 		l.gathering.workers.activityEnded(r.Ran, l.uptime)
 	}
-	if limit := l.cfg.payloadLimit(); len(r.Result) > limit {
-		r.Failure = &history.Failure{Type: history.FailureTooLarge, NonRetriable: true,
-			Message: fmt.Sprintf("the activity returned %d bytes; at most %d are allowed", len(r.Result), limit)}
+	if why := l.cfg.whyAboveLimit(r.Result); why != "" {
+		r.Failure = &history.Failure{Type: history.FailureTooLarge, NonRetriable: true, Message: "the activity returned " + why}
 	}
 	if r.Pending {
 		return l.activities.expectCompletionByToken(a, r)

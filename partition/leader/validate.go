@@ -98,15 +98,23 @@ func (c *Config) validateQuestion(ref api.InstanceRef, name string, input histor
 
 // validatePayload checks the size of a payload. what names it in the error.
 func (c *Config) validatePayload(what string, p history.Payload) error {
-	switch limit := c.payloadLimit(); {
-	case len(p) <= limit:
-		return nil
-	case len(p) <= history.MaxPayloadBytes:
-		return fmt.Errorf("%w: %s of %d bytes; at most %d are allowed until the cluster has format level %d; finish its upgrade",
-			api.ErrTooLarge, what, len(p), limit, history.LargePayloadsLevel)
-	default:
-		return fmt.Errorf("%w: %s of %d bytes; at most %d are allowed", api.ErrTooLarge, what, len(p), limit)
+	if why := c.whyAboveLimit(p); why != "" {
+		return fmt.Errorf("%w: %s of %s", api.ErrTooLarge, what, why)
 	}
+	return nil
+}
+
+// whyAboveLimit returns the size and the limit of a payload that is too large; "" if it fits.
+func (c *Config) whyAboveLimit(p history.Payload) string {
+	limit := c.payloadLimit()
+	if len(p) <= limit {
+		return ""
+	}
+	why := fmt.Sprintf("%d bytes; at most %d are allowed", len(p), limit)
+	if len(p) <= history.MaxPayloadBytes {
+		why += fmt.Sprintf(" until the cluster has format level %d; finish its upgrade", history.LargePayloadsLevel)
+	}
+	return why
 }
 
 // validateOutcome checks what a client says about the end of an activity.

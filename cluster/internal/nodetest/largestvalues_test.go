@@ -8,12 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 var (
@@ -94,10 +98,107 @@ func TestLargestValues(t *testing.T) {
 	}
 }
 
+// The largest encrypted value counts toward its history, and survives a new leader, a rewind and a restart.
+func TestRepairOfARunWithTheLargestValues(t *testing.T) {
+	dose.FullOnly(t, "moves a lot of data")
+	document := strings.Repeat("x", history.MaxPayloadBytes-envelope.Overhead-len(`""`))
+	files := reprise.NewOrchestrator[reprise.None, bool]("largest.files")
+	scans := reprise.NewActivity[reprise.None, string]("largest.scans")
+	stores := reprise.NewActivity[string, reprise.None]("largest.stores")
+	bubble(t, func(t *testing.T, w *testCluster) {
+		var scanned, stored atomic.Int32
+		codec, _ := keyFiles(t)
+		r := reprise.NewRegistry(reprise.WithCodec(codec))
+		reprise.Bind(r, scans, func(context.Context, reprise.None) (string, error) {
+			scanned.Add(1)
+			return document, nil
+		})
+		reprise.Bind(r, stores, func(_ context.Context, got string) (reprise.None, error) {
+			if got != document {
+				t.Errorf("the activity got %d other bytes", len(got))
+			}
+			if stored.Add(1) == 1 {
+				return reprise.None{}, reprise.NonRetryable(errors.New("the archive is closed"))
+			}
+			return reprise.None{}, nil
+		})
+		reprise.Bind(r, files, func(o *reprise.Orchestration, _ reprise.None) (bool, error) {
+			got, err := scans.Call(o, reprise.None{})
+			if err != nil {
+				return false, err
+			}
+			_, err = stores.Call(o, got)
+			return o.ShouldContinueAsNew(), err
+		})
+		w.bindsNothing = true
+		for _, name := range []string{"n1", "n2", "n3"} {
+			w.start(name, 3)
+		}
+		w.ready()
+		w.eventually(w.nodes["n1"], "the leaders are spread", spreadAsPreferred)
+		w.goWorker("w1", "n3", r)
+		by, ctx := w.nodes["n3"], w.within(10*time.Minute)
+		start := startOf(files.Name(), w.idLedBy("n1", "run"), nil)
+		start.Input = nil
+		ref := w.launch(by, start)
+		ends := func(want history.Status, scans int32) {
+			t.Helper()
+			in, err := by.Wait(ctx, api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+			if err != nil || in.Status != want || scanned.Load() != scans {
+				t.Fatalf("it is %v after %d scans, want %v after %d: %v, %v", in.Status, scanned.Load(), want, scans, in.Failure, err)
+			}
+			if long, err := reprise.DecodePayload[bool](codec, "output", in.Output); err != nil || long != (want == history.Completed) {
+				t.Errorf("the history counts as long: %v, %v", long, err)
+			}
+		}
+		ends(history.Failed, 1)
+
+		w.crash("n1")
+		largest := 0
+		for req, more := (api.HistoryRequest{Instance: ref}), true; more; more = req.FromEpisode != 0 {
+			page, err := by.History(ctx, req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, e := range page.Events {
+				if len(history.PayloadOf(e.Body)) == history.MaxPayloadBytes {
+					largest++
+				}
+			}
+			req.FromEpisode = page.NextEpisode
+		}
+		if largest != 2 {
+			t.Errorf("the history has %d of the largest payloads, want a result and an input", largest)
+		}
+
+		if err := by.Rewind(ctx, api.RewindRequest{Instance: ref, Identity: requestNow("rewind")}); err != nil {
+			t.Fatal(err)
+		}
+		ends(history.Completed, 1)
+		again := cluster.AnewRequest{Undone: allowRepeats, Instance: ref, As: ref.ID, Execution: "1f", Identity: requestNow("restart")}
+		if _, err := by.Restart(ctx, again); err != nil {
+			t.Fatal(err)
+		}
+		ends(history.Completed, 2)
+	})
+}
+
 // Nodes of release 0.6 get no payload above their limit.
 func TestLargeValuesNeedTheFormatLevel(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
+		fetches := reprise.NewOrchestrator[reprise.None, reprise.Raw]("largest.fetches")
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, fetches, func(o *reprise.Orchestration, _ reprise.None) (reprise.Raw, error) { return stamps.Call(o, nil) })
+			reprise.Bind(r, stamps, func(context.Context, reprise.Raw) (reprise.Raw, error) {
+				return make(reprise.Raw, history.OldPayloadBytes+1), nil
+			})
+		}
 		first, _ := threeAtLevel(w, history.LargePayloadsLevel-1)
+		ref := w.launch(w.nodes[first], startOf(fetches.Name(), "result", nil))
+		in, err := w.nodes[first].Wait(w.within(time.Minute), api.WaitRequest{Instance: ref, Ended: true, Payloads: true})
+		if err != nil || in.Failure == nil || !strings.Contains(in.Failure.Message, "finish its upgrade") {
+			t.Errorf("a large result gives %v, %v", in.Failure, err)
+		}
 		start := startOf(givesBack.Name(), "large", nil)
 		start.Input = make(history.Payload, history.OldPayloadBytes+1)
 		if _, err := w.nodes[first].StartInstance(w.within(time.Minute), start); !errors.Is(err, api.ErrTooLarge) || !strings.Contains(err.Error(), "finish its upgrade") {
