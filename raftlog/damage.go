@@ -47,7 +47,7 @@ func (h *Host) checkReplica(g GroupID) error {
 	}
 	reason := damage(log, rec, k)
 	if reason == "" {
-		if err := h.replaceMissingValues(log); err != nil {
+		if err := log.replaceMissingValues(); err != nil {
 			return err
 		}
 	}
@@ -102,7 +102,7 @@ func (h *Host) readReplica(g GroupID) (*groupLog, record, mark, error) {
 		// A crash left the mark of a replica that was replaced.
 		k = mark{}
 	}
-	if log.lostValues, log.lostGarbage, err = h.missingValues(log, rec.applied); err != nil {
+	if log.lostValues, log.lostGarbage, err = log.missingValues(h.state, rec.applied); err != nil {
 		return nil, record{}, mark{}, h.corrupt("stores", err)
 	}
 	return log, rec, k, nil

@@ -13,7 +13,7 @@ func TestScrubMeetsARemoval(t *testing.T) {
 		leads.c.putLarge(0, 1)
 		follows.awaitLarge(0, 1)
 		h := follows.host
-		logged, err := h.loggedValues()
+		logged, err := h.log.loggedValues()
 		if err != nil || len(logged) == 0 {
 			t.Fatalf("the log has the values %v: %v", logged, err)
 		}

@@ -173,7 +173,7 @@ func (s *scrubber) checkValues(ctx context.Context) error {
 	below := h.files.notes.Read().Below[valuesDir]
 	save := func(n *scrub.Notes) { n.Below[valuesDir], saved = below, time.Now() }
 	defer h.files.update(save)
-	logged, err := h.loggedValues()
+	logged, err := h.log.loggedValues()
 	if err != nil {
 		return err
 	}
@@ -192,10 +192,10 @@ func (s *scrubber) checkValues(ctx context.Context) error {
 }
 
 // loggedValues returns the values of all logs. It leaves out a log with a damaged table, which the read has noted.
-func (h *Host) loggedValues() (map[valuefiles.File][]entryValue, error) {
+func (s *logStore) loggedValues() (map[valuefiles.File][]entryValue, error) {
 	logged := make(map[valuefiles.File][]entryValue)
-	for g := range h.values.Bytes() {
-		values, err := h.log.valuesOf(GroupID(g), 0, math.MaxUint64)
+	for g := range s.values.Bytes() {
+		values, err := s.valuesOf(GroupID(g), 0, math.MaxUint64)
 		if err != nil && !pebble.IsCorruptionError(err) {
 			return nil, fmt.Errorf("read the log of group %d: %w", g, err)
 		}
@@ -218,7 +218,7 @@ func (h *Host) checkValueFile(id valuefiles.File, logged []entryValue, pace func
 		}
 	}
 	for i := 0; i < len(logged) && err == nil; i++ {
-		if err = h.checkLoggedValue(id, logged[i]); err == nil {
+		if err = h.log.checkLoggedValue(id, logged[i]); err == nil {
 			err = pace(int(logged[i].Size))
 		}
 	}
@@ -229,15 +229,15 @@ func (h *Host) checkValueFile(id valuefiles.File, logged []entryValue, pace func
 }
 
 // checkLoggedValue reads the value of an entry. Its row may not be applied yet, or may be deleted already.
-func (h *Host) checkLoggedValue(id valuefiles.File, v entryValue) error {
-	damage := h.values.Read(id.Group, v.Ref, make([]byte, v.Size))
+func (s *logStore) checkLoggedValue(id valuefiles.File, v entryValue) error {
+	damage := s.values.Read(id.Group, v.Ref, make([]byte, v.Size))
 	if !pebble.IsCorruptionError(damage) {
 		return damage
 	}
-	now, err := h.log.valuesOf(GroupID(id.Group), v.index, v.index+1)
+	now, err := s.valuesOf(GroupID(id.Group), v.index, v.index+1)
 	// A sweep deletes a file after its entries, but the removal of a replica deletes it before them.
-	if slices.Contains(now, v) && h.values.Has(id) {
-		h.values.NoteDamaged(id, damage)
+	if slices.Contains(now, v) && s.values.Has(id) {
+		s.values.NoteDamaged(id, damage)
 	}
 	return err
 }

@@ -25,7 +25,7 @@ func (s *Stopped) findDamagedFiles() error {
 			}
 		}
 	}
-	logged, err := h.loggedValues()
+	logged, err := h.log.loggedValues()
 	if err != nil {
 		return err
 	}

@@ -40,17 +40,17 @@ func (s *logStore) valuesOf(g GroupID, first, end uint64) (values []entryValue, 
 }
 
 // missingValues returns the files that are gone: those that the state or a later entry needs, and those with only garbage.
-func (h *Host) missingValues(l *groupLog, applied uint64) (lost, garbage []valuefiles.File, _ error) {
-	named, err := h.values.Missing(h.state, uint32(l.group))
+func (l *groupLog) missingValues(state *pebble.DB, applied uint64) (lost, garbage []valuefiles.File, _ error) {
+	named, err := l.store.values.Missing(state, uint32(l.group))
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, id := range named {
-		owners, err := valuefiles.Owners(h.state, id)
+		owners, err := valuefiles.Owners(state, id)
 		if err != nil {
 			return nil, nil, err
 		}
-		switch live, err := valuefiles.LiveBytes(h.state, owners); {
+		switch live, err := valuefiles.LiveBytes(state, owners); {
 		case err != nil:
 			return nil, nil, err
 		case live > 0:
@@ -59,9 +59,9 @@ func (h *Host) missingValues(l *groupLog, applied uint64) (lost, garbage []value
 			garbage = append(garbage, id)
 		}
 	}
-	logged, err := h.log.valuesOf(l.group, applied+1, l.last+1)
+	logged, err := l.store.valuesOf(l.group, applied+1, l.last+1)
 	for _, v := range logged {
-		if id := (valuefiles.File{Group: uint32(l.group), Number: v.Number}); !h.values.Has(id) && !slices.Contains(lost, id) {
+		if id := (valuefiles.File{Group: uint32(l.group), Number: v.Number}); !l.store.values.Has(id) && !slices.Contains(lost, id) {
 			lost = append(lost, id)
 		}
 	}
@@ -70,12 +70,12 @@ func (h *Host) missingValues(l *groupLog, applied uint64) (lost, garbage []value
 
 // replaceMissingValues creates empty files in the place of missing ones, for a replica that will run all the same. From then
 // on, they are damaged files like any other, and a sweep deletes them when no row needs them.
-func (h *Host) replaceMissingValues(l *groupLog) (err error) {
+func (l *groupLog) replaceMissingValues() (err error) {
 	for _, id := range slices.Concat(l.lostValues, l.lostGarbage) {
-		err = errors.Join(err, h.values.Create(id))
+		err = errors.Join(err, l.store.values.Create(id))
 	}
 	for _, id := range l.lostValues {
-		h.values.NoteDamaged(id, os.ErrNotExist)
+		l.store.values.NoteDamaged(id, os.ErrNotExist)
 	}
 	return err
 }
