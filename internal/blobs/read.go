@@ -115,6 +115,9 @@ func (r *Reader) piece(n, ahead int) ([]byte, error) {
 func (r *Reader) last() int { return int(r.size / history.BlobPieceBytes) }
 
 func (r *Reader) fetch(n int) ([]byte, error) {
+	if err := context.Cause(r.ctx); err != nil { // a store that has the piece at hand may not look
+		return nil, err
+	}
 	a := r.access
 	p, err := a.Store.ReadPiece(r.ctx, a.Hub, r.id, n)
 	if err != nil {
