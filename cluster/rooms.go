@@ -21,6 +21,7 @@ type (
 	Admin     = manage.Admin
 	Backups   = manage.Backups
 	Diagnosis = manage.Diagnosis
+	Blobs     = manage.Blobs
 	Hosts     = dispatch.Hosts
 )
 
@@ -47,6 +48,9 @@ func (n *Node) Backups() *Backups { return n.rooms.Backups }
 
 // Diagnosis returns the room that says why runs do not move, and what needs a person.
 func (n *Node) Diagnosis() *Diagnosis { return n.rooms.Diagnosis }
+
+// Blobs returns the room that has the pieces of blobs.
+func (n *Node) Blobs() *Blobs { return n.rooms.Blobs }
 
 // Hosts returns the room that knows where code runs, and serves workers.
 func (n *Node) Hosts() *Hosts { return n.hosts }

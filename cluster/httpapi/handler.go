@@ -29,6 +29,8 @@ const (
 const (
 	// patience limits the work of a request, including the search for a leader. Waits come on top.
 	patience = 30 * time.Second
+	// operationPatience limits a quick operation. It ends after the search, whose error says more.
+	operationPatience = 2 * patience
 	// transferPatience is how long a caller may take to send a body, or to receive one.
 	transferPatience = time.Minute
 )

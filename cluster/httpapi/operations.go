@@ -33,6 +33,9 @@ func (h *Handler) serveOperation(w http.ResponseWriter, r *http.Request) answer 
 	if name == "openapi.json" && r.Method == http.MethodGet {
 		return found(operationsDescription())
 	}
+	if strings.HasPrefix(r.URL.Path+"/", blobsPath+"/") {
+		return h.serveBlob(w, r)
+	}
 	c := &call{request: r, op: api.Lookup(name), release: func() {}}
 	if c.op == nil || r.Method != http.MethodPost {
 		return operationFailure(errNoOperation)
@@ -166,13 +169,18 @@ func (c *call) operationCall(request any) (call api.Call, _ any, err error) {
 func (h *Handler) limit(ctx context.Context, op *api.Operation) (_ context.Context, end func()) {
 	switch ctx = cluster.LimitSearch(ctx, patience); {
 	case op.Waits:
-		ctx, cancel := context.WithCancelCause(ctx)
-		unhook := context.AfterFunc(h.stopping, func() { cancel(errStopping) })
-		return ctx, func() { unhook(); cancel(nil) }
+		return h.untilStop(ctx)
 	case op.Slow:
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, 2*patience) // after the search, whose error says more
+	return context.WithTimeout(ctx, operationPatience)
+}
+
+// untilStop returns a context that also ends when the node stops.
+func (h *Handler) untilStop(ctx context.Context) (_ context.Context, end func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	unhook := context.AfterFunc(h.stopping, func() { cancel(errStopping) })
+	return ctx, func() { unhook(); cancel(nil) }
 }
 
 // maxRedated is how often a change gets a new time because its partition finds it too old.

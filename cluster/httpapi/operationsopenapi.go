@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"maps"
 	"sync"
 
 	"github.com/reprise-run/reprise/api"
@@ -16,6 +17,7 @@ var operationsDescription = sync.OnceValue(func() object {
 	for _, op := range api.Operations() {
 		paths["/"+op.Name] = object{"post": describeOperation(op, schemas)}
 	}
+	describeBlobs(paths)
 	return object{
 		"openapi": "3.1.0",
 		"info": object{
@@ -63,6 +65,48 @@ func describeOperation(op *api.Operation, schemas *opschema.Set) object {
 			"200":     object{"description": "The answer. A change is committed.", "content": asJSON(schemas.Schema(op.Answer))},
 			"default": object{"$ref": "#/components/responses/error"},
 		},
+	}
+}
+
+// describeBlobs adds the routes of blobs.go.
+func describeBlobs(paths object) {
+	hub, failed := object{"$ref": "#/components/parameters/taskHub"}, object{"$ref": "#/components/responses/error"}
+	file := object{"application/octet-stream": object{"schema": object{"type": "string", "format": "binary"}}}
+	describe := func(id, summary string, need api.Need, effect api.Effect, more object) object {
+		maps.Copy(more, object{
+			"operationId": id, "summary": summary,
+			"x-role": need.Role.String(), "x-role-in": scopeNames[need.Where], "x-effect": effectNames[effect], "x-waits": false,
+		})
+		return more
+	}
+	upload := func(id string) object {
+		return describe(id, "Stores the body, of up to 1 GiB, as a new blob.", api.Worker, api.Changes, object{
+			"requestBody": object{"content": file},
+			"responses": object{"default": failed, "200": object{"description": "A majority has stored the blob.", "content": asJSON(object{
+				"type": "object", "required": []string{"blob", "size"},
+				"properties": object{
+					"blob": object{"type": "string", "description": "The name. Put it into a payload within a day."},
+					"size": object{"type": "integer", "description": "In bytes."},
+				},
+			})}},
+		})
+	}
+	download := func(id, summary string) object {
+		return describe(id, summary, api.Reader, api.Reads, object{"responses": object{
+			"200":     object{"description": "The whole blob.", "content": file},
+			"206":     object{"description": "The range.", "content": file},
+			"304":     object{"description": "If-None-Match has the ETag, which is the name in quotes."},
+			"416":     object{"description": "The blob has no such range."},
+			"default": failed,
+		}})
+	}
+	name := parameter("path", "name", "string", "The name of the blob.")
+	name["required"] = true
+	paths["/blobs"] = object{"parameters": []object{hub}, "post": upload("PostBlob"), "put": upload("PutBlob")}
+	paths["/blobs/{name}"] = object{
+		"parameters": []object{name, hub, parameter("header", "Range", "string", "One range, such as bytes=1000-.")},
+		"get":        download("GetBlob", "Returns the content of a blob."),
+		"head":       download("HeadBlob", "Returns only the headers of a download."),
 	}
 }
 

@@ -30,8 +30,8 @@ func TestDescriptionOfOperationsIsValidAndComplete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d.Paths.Len() != len(api.Operations()) {
-		t.Errorf("%d paths for %d operations", d.Paths.Len(), len(api.Operations()))
+	if d.Paths.Len() != len(api.Operations())+2 || d.Paths.Value("/blobs/{name}").Get == nil {
+		t.Errorf("%d paths for %d operations, an upload and a download", d.Paths.Len(), len(api.Operations()))
 	}
 	for _, op := range api.Operations() {
 		post := d.Paths.Value("/" + op.Name).Post

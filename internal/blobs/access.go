@@ -50,6 +50,9 @@ const (
 	frame = 1
 )
 
+// HeldBytes is about how much of a blob its writer or its reader has in memory.
+const HeldBytes = window * history.BlobPieceBytes
+
 // Source makes an [Access] when one is needed.
 type Source interface{ BlobAccess() Access }
 
