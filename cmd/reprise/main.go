@@ -151,6 +151,7 @@ func rootCommand(p *cli.Program) *cobra.Command {
 		{"Stuck activities:", []*cobra.Command{instances.RetryCommand(p), instances.ResolveCommand(p)}},
 		{"Activities that finish outside the cluster:", []*cobra.Command{instances.CompleteCommand(p), instances.FailCommand(p)}},
 		{"Entities:", []*cobra.Command{instances.SignalCommand(p), instances.CallCommand(p), instances.EntityCommand(p), instances.EntitiesCommand(p)}},
+		{"Files:", []*cobra.Command{instances.BlobCommand(p)}},
 		{"Coding agents:", []*cobra.Command{agents.MCPCommand(p, cluster.Release)}},
 		{"Clusters:", []*cobra.Command{
 			nodes.InitCommand(p), nodes.ServerCommand(p), admin.ClusterCommand(p), admin.HubCommand(p), nodes.AccessCommand(p), nodes.TokenCommand(p), nodes.PayloadKeyCommand(p),
@@ -184,7 +185,7 @@ Exit codes:
   0    success; start --wait, wait, watch and tail: the orchestration completed
   1    the orchestration failed, or was canceled or terminated
   2    mistake in the command line or the settings
-  3    there is no such instance, node or backup
+  3    there is no such instance, node, blob or backup
   4    the cluster is not reachable, or overloaded
   5    refused, for example because the ID is in use or the input is too large
   6    --timeout passed

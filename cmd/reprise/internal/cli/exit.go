@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
@@ -50,6 +51,7 @@ func ExitCode(err error) int {
 		{client.ErrNotFound, ExitNotFound},
 		{client.ErrReplyGone, ExitNotFound},
 		{client.ErrNoNode, ExitNotFound},
+		{reprise.ErrNoBlob, ExitNotFound},
 		{client.ErrRefused, ExitRefused},
 		{client.ErrTLS, ExitUsage},               // it is also ErrUnavailable
 		{client.ErrUnavailable, ExitUnreachable}, // also if --timeout passed

@@ -51,7 +51,7 @@ func (p *Program) readInput(flag, text string) (history.Payload, error) {
 	}
 	switch {
 	case errors.Is(err, userfile.ErrTooLarge) || len(data) > history.MaxPayloadBytes:
-		return nil, fmt.Errorf("%s: %w: the limit is %d bytes; store the data where activities can read it, and pass its location",
+		return nil, fmt.Errorf("%s: %w: the limit is %d bytes; store the data with \"reprise blob put\", and pass its name",
 			from, client.ErrTooLarge, history.MaxPayloadBytes)
 	case err != nil:
 		return nil, Usage("read the input: %w", err)
