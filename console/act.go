@@ -226,6 +226,8 @@ func readForm(w http.ResponseWriter, r *http.Request) error {
 		in := http.NewResponseController(w)
 		_ = in.SetReadDeadline(time.Now().Add(patience)) // not every server has deadlines
 		defer func() { _ = in.SetReadDeadline(time.Time{}) }()
+	} else {
+		r.PostForm = url.Values{} // the body of an upload is no form, whatever its type says
 	}
 	if err := r.ParseForm(); err != nil {
 		return badInput("read the form, which may have 1 MiB: %w", err)

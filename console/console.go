@@ -24,7 +24,8 @@ func New(c *client.Client, opts ...Option) http.Handler {
 	o := newOptions(opts)
 	return protect(&console{
 		client: c, opening: make(turns, maxReading), updating: make(turns, maxReading), acting: make(turns, maxReading),
-		streaming: make(turns, maxStreams), tailing: make(turns, maxStreams), identify: o.identify,
+		streaming: make(turns, maxStreams), tailing: make(turns, maxStreams), transferring: make(turns, maxTransfers),
+		identify: o.identify,
 	}, o)
 }
 
@@ -41,7 +42,7 @@ type console struct {
 	client   *client.Client
 	identify func(context.Context, history.TaskHub) Visitor // may be nil
 	// Each kind has its own turns. Otherwise live pages that wait for one partition would keep everybody out.
-	opening, updating, acting, streaming, tailing turns
+	opening, updating, acting, streaming, tailing, transferring turns
 }
 
 // turns has an element for each page whose turn it is.
@@ -77,9 +78,12 @@ var screens = map[string]screen{
 	"revoked":   {"revoked", "Cluster", loadRevoked},
 }
 
+// writeMethods has the paths that change something.
+var writeMethods = map[string]string{"act": http.MethodPost, "blob": http.MethodPut}
+
 func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, name := path.Split(r.URL.Path)
-	if r.Method != http.MethodGet && r.Method != http.MethodHead && (r.Method != http.MethodPost || name != "act") {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != writeMethods[name] {
 		http.Error(w, "this page can only be read", http.StatusMethodNotAllowed)
 		return
 	}
@@ -99,6 +103,8 @@ func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		redirect(w, v.home())
 	case name == "items":
 		c.serveItems(w, r, v)
+	case name == "blob":
+		c.serveBlob(w, r, v)
 	case known && r.Header.Get("Accept") == eventStream:
 		c.stream(w, r, v, s)
 	default:

@@ -5,7 +5,7 @@
 //	mux.Handle("/admin/workflows/", console.New(c))
 //
 // The server renders all pages, with the public client alone. Reading and acting work without JavaScript. A
-// script adds keys, local times and live updates: it asks for the same URL as an event stream, and gets the
+// script adds uploads, keys, local times and live updates: it asks for the same URL as an event stream, and gets the
 // page again whenever that changes. docs/manage/console.md describes the screens, and who may see them.
 //
 // # Details of the screens

@@ -100,10 +100,10 @@ func fromThisMachine(r *http.Request) bool {
 // fromOtherSite reports whether a page of another origin has made a request, other than by a link. Such a
 // page cannot see the answer to a read, but it could measure its time, and load the cluster. It must not
 // link to a dialog either: a key or a click that was meant for that page would confirm it. Nor may it put
-// a history on the visitor's disk.
+// a history or a blob on the visitor's disk.
 func fromOtherSite(r *http.Request) bool {
 	site := r.Header.Get("Sec-Fetch-Site")
-	harmless := r.Header.Get("Sec-Fetch-Dest") == "document" && !slices.Contains([]string{"act", "export"}, path.Base(r.URL.Path))
+	harmless := r.Header.Get("Sec-Fetch-Dest") == "document" && !slices.Contains([]string{"act", "export", "blob"}, path.Base(r.URL.Path))
 	if (site == "cross-site" || site == "same-site") && !harmless {
 		return true
 	}

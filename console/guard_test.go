@@ -40,6 +40,8 @@ func TestProtect(t *testing.T) {
 		"link from another node":   {headers: "Sec-Fetch-Site=same-site Sec-Fetch-Dest=document"},
 		"foreign link to a dialog": {page: "act", headers: "Sec-Fetch-Site=cross-site Sec-Fetch-Dest=document", refusal: "another site"},
 		"foreign link to a file":   {page: "export", headers: "Sec-Fetch-Site=cross-site Sec-Fetch-Dest=document", refusal: "another site"},
+		"foreign link to a blob":   {page: "blob", headers: "Sec-Fetch-Site=cross-site Sec-Fetch-Dest=document", refusal: "another site"},
+		"foreign upload":           {page: "blob", method: "PUT", headers: "Origin=http://127.0.0.1:8080", refusal: "another site"},
 		"foreign script":           {headers: "Sec-Fetch-Site=cross-site Sec-Fetch-Dest=empty", refusal: "another site"},
 	} {
 		r := httptest.NewRequest(c.method, "/"+c.page, nil)
