@@ -14,7 +14,11 @@ import (
 // A person starts a run with a file in its input, and gets the file back from the run's page.
 func TestUploadAndDownload(t *testing.T) {
 	findBrowser(t)
-	server := httptest.NewServer(console.New(reprisetest.Start(t, reprise.NewRegistry()).Client()))
+	r := reprise.NewRegistry()
+	reprise.Bind(r, reprise.NewOrchestrator[map[string]reprise.Blob, none]("compress"), func(*reprise.Orchestration, map[string]reprise.Blob) (none, error) {
+		return none{}, nil
+	})
+	server := httptest.NewServer(console.New(reprisetest.Start(t, r).Client()))
 	t.Cleanup(server.Close)
 	b := browse(t, server.URL+"/act?action=start")
 	b.sees("#upload", "Upload a file")
