@@ -51,7 +51,15 @@ func (b Blob) Open(ctx context.Context) (io.ReadSeekCloser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the blob %.80q: %w", b, blobError(err))
 	}
-	return r, nil
+	return blobReader{r}, nil
+}
+
+// blobReader gives [ErrNoBlob] also for a blob that is deleted while it is read.
+type blobReader struct{ *blobs.Reader }
+
+func (r blobReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	return n, blobError(err)
 }
 
 // Size returns the length of the content in bytes; 0 if b is no blob. It reads nothing, so orchestrators may call it.

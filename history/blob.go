@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
-	"iter"
 	"strconv"
 	"strings"
 )
@@ -64,37 +63,6 @@ func beginsWithBlobID(data []byte) bool {
 	}
 	digits := data[len(blobPrefix):BlobIDBytes]
 	return digits[0] == '0' && len(bytes.TrimLeft(digits, "0123456789abcdef")) == 0 // there are 0x1000 slots
-}
-
-// BlobsIn yields the offset and the ID of each blob that any bytes name.
-func BlobsIn(data []byte) iter.Seq2[int, BlobID] {
-	const lead = len(blobPrefix) - len(blobAnchor)
-	return func(yield func(int, BlobID) bool) {
-		for at := 0; at+BlobIDBytes <= len(data); at++ {
-			next := bytes.Index(data[at+lead:], []byte(blobAnchor))
-			if next < 0 {
-				return
-			}
-			if at += next; beginsWithBlobID(data[at:]) && !yield(at, BlobID(data[at:at+BlobIDBytes])) {
-				return
-			}
-		}
-	}
-}
-
-// BlobList returns the IDs in data, each once, without anything between them. Store it beside a value whose encoding
-// hides them.
-func BlobList(data []byte) (list []byte) {
-	var seen map[BlobID]bool
-	for _, id := range BlobsIn(data) {
-		if seen == nil {
-			seen = make(map[BlobID]bool)
-		}
-		if !seen[id] {
-			seen[id], list = true, append(list, id...)
-		}
-	}
-	return list
 }
 
 // BlobPiece is a part of a blob, as it is sent and stored.

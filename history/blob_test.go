@@ -1,6 +1,7 @@
 package history
 
 import (
+	"encoding/base64"
 	"maps"
 	"strings"
 	"testing"
@@ -28,11 +29,37 @@ func TestBlobNames(t *testing.T) {
 func TestBlobsIn(t *testing.T) {
 	a, b := NewBlobID(1, [14]byte{1}), NewBlobID(Slots-1, [14]byte{2})
 	text := string(a) + `-blob-"reprise-blob-0` + string(b) + string(a[:BlobIDBytes-1]) + " " + string(a)
-	want := map[int]BlobID{0: a, BlobIDBytes + 21: b, len(text) - BlobIDBytes: a}
+	want := map[BlobPlace]BlobID{{0, 45}: a, {66, 111}: b, {len(text) - 45, len(text)}: a}
 	if got := maps.Collect(BlobsIn([]byte(text))); !maps.Equal(got, want) {
 		t.Errorf("found %v; want %v", got, want)
 	}
 	if got := string(BlobList([]byte(text))); got != string(a+b) {
 		t.Errorf("the list is %s", got)
+	}
+}
+
+func TestBlobsInBase64(t *testing.T) {
+	id := NewBlobID(7, [14]byte{0xff, 13: 0xff})
+	for _, encoding := range []*base64.Encoding{base64.StdEncoding, base64.RawURLEncoding} {
+		for before := range 6 {
+			for _, after := range []string{"", "-12", "\xff"} {
+				if after == "\xff" && encoding != base64.StdEncoding {
+					continue // a name goes on with a dash
+				}
+				text := encoding.AppendEncode([]byte(`"`), []byte(strings.Repeat("\xff", before)+string(id)+after))
+				for cut := range len(text) + 1 {
+					var seams BlobSeams
+					head, rest := text[:cut], text[cut:]
+					seams.Before(head)
+					if got := BlobList(head, seams.Before(rest), rest); string(got) != string(id) {
+						t.Fatalf("%s and %s name %q", head, rest, got)
+					}
+					p, isCut := BlobAround(text, cut)
+					if isCut != (BlobList(head, rest) == nil) || isCut && string(BlobList(text[p.From:p.To])) != string(id) {
+						t.Fatalf("between %s and %s: %v, %t", head, rest, p, isCut)
+					}
+				}
+			}
+		}
 	}
 }

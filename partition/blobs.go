@@ -54,8 +54,12 @@ type Blob struct {
 	Used time.Time
 	// Named is set once a request has named the blob.
 	Named bool
-	// Writer is the token of the attempt that has written the blob; empty for a client.
+	// Writer is the token of the attempt that has written the blob, or has got it as progress; empty for a client.
 	Writer string
+	// Attempt is [Activity].Attempt of that activity at the time; 0 if it was not pending.
+	Attempt int
+	// NamesOthers is set if the content names blobs.
+	NamesOthers bool
 }
 
 func (b *Blob) fields(c *pack.Codec) {
@@ -67,10 +71,12 @@ func (b *Blob) fields(c *pack.Codec) {
 	c.Time(&b.Used)
 	c.Bool(&b.Named)
 	pack.Text(c, &b.Writer)
+	pack.Number(c, &b.Attempt)
+	c.Bool(&b.NamesOthers)
 }
 
 func (b *Blob) encode() []byte {
-	c := pack.NewRecord(48+len(b.Writer), 8)
+	c := pack.NewRecord(48+len(b.Writer), 10)
 	b.fields(c)
 	return c.W.Bytes()
 }
@@ -149,14 +155,20 @@ func WriteBlobPiece(s Store, a BlobAddress, p history.BlobPiece, now time.Time) 
 		return fmt.Errorf("%d pieces are stored before the last one, and not %d; an unfinished blob is deleted after a pause of %v, or with its attempt",
 			b.Pieces, p.Number, blobGrace), nil
 	}
+	if b.Pieces == 0 {
+		if err := b.setWriter(s, a.Partition, p.Token); err != nil {
+			return nil, err
+		}
+	}
 	key := a.pieceKey(rows.TableBlobPieces, p.Number)
 	added := int64(len(key) + len(p.Data) + len(p.Names))
 	rows.SetShared(s, key, p.Data)
 	if len(p.Names) > 0 {
 		s.Set(a.pieceKey(rows.TableBlobs, p.Number), append([]byte{rows.Version}, p.Names...))
+		b.NamesOthers = true
 	}
 	s.AddSize(blobSizesKey(a.Partition, a.Hub), added)
-	b.Bytes, b.Pieces, b.End, b.Writer = b.Bytes+added, b.Pieces+1, max(b.End, p.Number+1), p.Token
+	b.Bytes, b.Pieces, b.End = b.Bytes+added, b.Pieces+1, max(b.End, p.Number+1)
 	if p.Last {
 		b.Done, b.Size = true, p.Size
 	}

@@ -2,11 +2,14 @@ package partition
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rows"
@@ -108,6 +111,23 @@ func TestBlobsAreKeptForTheirClients(t *testing.T) {
 	}
 }
 
+func TestBlobsAreKeptUntilAFailureIsCounted(t *testing.T) {
+	s, of, activity := rows.NewDraft(noRows{}), NewAddress(1, someBlob.Hub, "a"), &Activity{Execution: "ff", Attempt: 1}
+	s.Set(of.ActivityKey(2), activity.Encode())
+	writer := history.AttemptToken{Hub: of.Hub, Instance: of.ID, Execution: "ff", TaskID: 2, Fence: history.Fence{Epoch: 3, N: 4}}
+	putPiece(t, s, history.BlobPiece{Token: writer.String(), Last: true})
+	wantLoose := func(when string, want int) {
+		t.Helper()
+		if page, err := ListLooseBlobs(s, 1, nil, blobTime, true); len(page.Blobs) != want || err != nil {
+			t.Errorf("loose %s: %v, %v", when, page.Blobs, err)
+		}
+	}
+	RecordRuledOut(s, of, 2, activity, history.Fence{Epoch: 3, N: 5})
+	wantLoose("when a later attempt was refused", 0)
+	ScheduleRetry(s, of, 2, activity, blobTime, &history.Failure{Message: "jammed"}, writer.Fence)
+	wantLoose("after its failure", 1)
+}
+
 func TestTheSearchFindsBlobsInEveryFormOfARow(t *testing.T) {
 	key := func() []byte { return historyKey(NewAddress(1, "orders", "a"), "e", 0) }
 	want := func(what string, write func(Store)) {
@@ -121,6 +141,9 @@ func TestTheSearchFindsBlobsInEveryFormOfARow(t *testing.T) {
 	want("packed", func(s Store) {
 		rows.SetPacked(s, key(), []byte(strings.Repeat("reprise-blob-00", 9)+string(someBlob.ID)))
 	})
+	want("the key of an entity", func(s Store) {
+		s.Set(rows.Key(NewAddress(1, "orders", history.InstanceID("@file@"+someBlob.ID.Name(1))), TableEntityStates, 0), []byte{rows.Version})
+	})
 	for cut := range history.BlobIDBytes + 1 {
 		want("a short first piece", func(s Store) { rows.SetWithin(s, key(), []byte(someBlob.ID), cut) })
 		want("a long row", func(s Store) {
@@ -128,4 +151,22 @@ func TestTheSearchFindsBlobsInEveryFormOfARow(t *testing.T) {
 			rows.Set(s, key(), append(filler, someBlob.ID...))
 		})
 	}
+}
+
+// TestGoldenBlobs fixes the stored form of a blob that an attempt has written, that a request has named, and that names
+// another one.
+func TestGoldenBlobs(t *testing.T) {
+	s := newMapStore()
+	writer := history.AttemptToken{Hub: someBlob.Hub, Instance: "a", Execution: "ff", TaskID: 2, Fence: history.Fence{Epoch: 3, N: 4}}.String()
+	putPiece(t, s, history.BlobPiece{Token: writer, Names: []byte(history.NewBlobID(8, [14]byte{8}))})
+	putPiece(t, s, history.BlobPiece{Token: writer, Number: 1, Last: true})
+	if err := NoteBlobNamed(s, someBlob, blobTime.Add(time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	datadriven.RunTest(t, "testdata/blobs.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
+		for _, key := range slices.Sorted(maps.Keys(s.rows)) {
+			text += fmt.Sprintf("%x\n%x\n%s\n", key, s.rows[key], Describe([]byte(key), s.rows[key]))
+		}
+		return text
+	})
 }

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"bytes"
 	"fmt"
 	"time"
 
@@ -26,6 +25,8 @@ type LooseBlob struct {
 	ID     history.BlobID
 	Used   int64 // [Blob].Used in stored form
 	Pieces int
+	// NamesOthers is set if its deletion may free other blobs.
+	NamesOthers bool
 }
 
 // LooseBlobs is a page of the loose blobs of a partition.
@@ -61,7 +62,7 @@ func ListLooseBlobs(r Reader, partition uint32, from []byte, now time.Time, eage
 		if open, err := b.writerIsOpen(r, partition); err != nil {
 			return page, fmt.Errorf("find the writer of the blob %s: %w", found[i].ID, err)
 		} else if !open {
-			page.Blobs = append(page.Blobs, LooseBlob{found[i].Hub, found[i].ID, rows.Nanos(b.Used), b.End})
+			page.Blobs = append(page.Blobs, LooseBlob{found[i].Hub, found[i].ID, rows.Nanos(b.Used), b.End, b.NamesOthers})
 		}
 	}
 	return page, nil
@@ -78,17 +79,57 @@ func (b *Blob) lease(eager bool) time.Duration {
 	return blobGrace
 }
 
-// writerIsOpen reports whether the attempt that has written the blob may still record a result or progress.
+func (b *Blob) setWriter(r Reader, partition uint32, token string) (err error) {
+	b.Writer = token
+	b.Attempt, err = b.presentAttempt(r, partition)
+	return err
+}
+
+// writerIsOpen reports whether the writer may still record a result or progress. Only a counted failure rules that out.
+// Fences do not: a new leader may adopt an attempt, and refuse a later one.
 func (b *Blob) writerIsOpen(r Reader, partition uint32) (bool, error) {
+	number, err := b.presentAttempt(r, partition)
+	return number > 0 && number == b.Attempt, err
+}
+
+// presentAttempt returns [Activity].Attempt of the writer's activity; 0 if there is none.
+func (b *Blob) presentAttempt(r Reader, partition uint32) (int, error) {
 	if b.Writer == "" {
-		return false, nil
+		return 0, nil
 	}
 	token, err := history.ParseAttemptToken(b.Writer)
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 	a, err := ReadActivity(r, NewAddress(partition, token.Hub, token.Instance), token.TaskID)
-	return a != nil && a.Execution == token.Execution && token.Fence.Compare(a.LastFailed) > 0, err
+	if a == nil || a.Execution != token.Execution {
+		return 0, err
+	}
+	return a.Attempt, err
+}
+
+// InheritBlobs keeps the blobs of failed attempts that some progress names for the attempt that gets it. That may save
+// other progress, and still use them.
+func InheritBlobs(s Store, partition uint32, heir history.AttemptToken, progress history.Payload, now time.Time) error {
+	for _, id := range history.BlobsIn(progress) {
+		a := BlobAddress{partition, heir.Hub, id}
+		b, err := readBlob(s, a)
+		if err != nil {
+			return err
+		}
+		if b.Writer == "" || id.Slot() != history.SlotOf(heir.Hub, heir.Instance) {
+			continue
+		}
+		open, err := b.writerIsOpen(s, partition)
+		if err == nil && !open {
+			err = b.setWriter(s, partition, heir.String())
+			b.use(s, a, now)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // DeleteLooseBlob deletes a blob that no row names, unless it was used after it was listed. It reports whether it has.
@@ -99,49 +140,4 @@ func DeleteLooseBlob(s Store, partition uint32, loose LooseBlob) (bool, error) {
 		return false, err
 	}
 	return true, deleteBlob(s, a, b)
-}
-
-// BlobSearch finds the IDs of blobs in the rows of a partition, which come in the order of their keys.
-type BlobSearch struct {
-	// Found has the IDs so far.
-	Found map[history.BlobID]bool
-
-	row  []byte // the last key without the number of its piece
-	tail []byte // the end of that row so far, where an ID may begin
-}
-
-// Skip returns the key at which the search goes on if it need not read a row, and otherwise nil.
-func (s *BlobSearch) Skip(key []byte) []byte {
-	if TableOf(key) == rows.TableBlobPieces {
-		return rows.PrefixEnd(key[:rows.TableHeader])
-	}
-	return nil
-}
-
-// Continues reports whether a key may be the next piece of the last row. A search must not pause before that.
-func (s *BlobSearch) Continues(key []byte) bool { return bytes.Equal(key[:len(key)-2], s.row) }
-
-// Add searches a row. It takes any for a piece: at worst, it finds an ID that is none.
-func (s *BlobSearch) Add(key, value []byte) (err error) {
-	if TableOf(key) == TableHistory {
-		if value, err = rows.Unpack(value); err != nil {
-			return fmt.Errorf("search %s: %w", Describe(key, nil), err)
-		}
-	}
-	if !s.Continues(key) {
-		s.row, s.tail = append(s.row[:0], key[:len(key)-2]...), s.tail[:0]
-	}
-	const overlap = history.BlobIDBytes - 1
-	data := value[min(len(value), rows.PieceHeader):]
-	seam := append(s.tail, data[:min(len(data), overlap)]...)
-	for _, part := range [][]byte{seam, value} {
-		for _, id := range history.BlobsIn(part) {
-			s.Found[id] = true
-		}
-	}
-	if len(data) < overlap {
-		data = seam
-	}
-	s.tail = append(s.tail[:0], data[max(len(data)-overlap, 0):]...)
-	return nil
 }

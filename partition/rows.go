@@ -48,6 +48,7 @@ const (
 	TableTallies       = rows.TableTallies
 	TableIndex         = rows.TableIndex
 	TableProgress      = rows.TableProgress
+	TableBlobPieces    = rows.TableBlobPieces
 	TableKept          = rows.TableKept
 	TablePurged        = rows.TablePurged
 	TableFailedSignals = rows.TableFailedSignals

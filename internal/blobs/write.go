@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -76,10 +75,10 @@ func sizeOf(r io.Reader) int {
 
 // cutter cuts a content into pieces.
 type cutter struct {
-	from io.Reader
-	next history.BlobPiece // without its data
-	size int64             // of the pieces so far
-	tail []byte            // of the piece before, where the ID of another blob may begin
+	from  io.Reader
+	next  history.BlobPiece // without its data
+	size  int64             // of the pieces so far
+	seams history.BlobSeams
 }
 
 func (c *cutter) cut() (history.BlobPiece, error) {
@@ -95,11 +94,8 @@ func (c *cutter) cut() (history.BlobPiece, error) {
 	if c.size += n; c.size > history.MaxBlobBytes {
 		return p, ErrTooLarge
 	}
-	const overlap = history.BlobIDBytes - 1
 	content := data.Bytes()[1:]
-	seam := slices.Concat(c.tail, content[:min(len(content), overlap)])
-	p.Data, p.Names = data.Bytes(), append(history.BlobList(seam), history.BlobList(content)...)
-	c.tail = content[max(len(content)-overlap, 0):]
+	p.Data, p.Names = data.Bytes(), history.BlobList(c.seams.Before(content), content)
 	c.next.Number++
 	return p, nil
 }

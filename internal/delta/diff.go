@@ -50,25 +50,15 @@ func keepBlobsWhole(matches []match, payload []byte) []match {
 	for i := range matches {
 		m := &matches[i]
 		begin, end := m.at, m.end()
-		if at, ok := blobAround(payload, begin); ok {
-			begin = at + history.BlobIDBytes
+		if id, ok := history.BlobAround(payload, begin); ok {
+			begin = id.To
 		}
-		if at, ok := blobAround(payload, end); ok {
-			end = at
+		if id, ok := history.BlobAround(payload, end); ok {
+			end = id.From
 		}
 		*m = match{begin, m.from + begin - m.at, end - begin}
 	}
 	return slices.DeleteFunc(matches, func(m match) bool { return m.length <= 0 })
-}
-
-// blobAround returns the offset of the ID that has bytes on both sides of a cut.
-func blobAround(payload []byte, cut int) (at int, ok bool) {
-	const overlap = history.BlobIDBytes - 1
-	from := max(cut-overlap, 0)
-	for at := range history.BlobsIn(payload[from:min(cut+overlap, len(payload))]) {
-		return from + at, true
-	}
-	return 0, false
 }
 
 func appendNew(diff, data []byte) []byte {

@@ -299,6 +299,7 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		ac.waiting.readInVain(a, &task)
 		return false
 	}
+	ac.endIfFailed(ac.inheritBlobs(&task))
 	a.refused = false
 	ac.notes.unnoted.remove(taskRef{a.instance.ref, a.id.TaskID})
 	ac.setState(a, attemptRunning)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -14,16 +15,16 @@ import (
 // Blobs are the blobs of a leader's partition.
 type Blobs struct{ Of *Leader }
 
-// Write returns when a piece is committed. A second copy changes nothing. Errors: [api.ErrInvalid], [api.ErrNoSpace],
-// [api.ErrFrozen], [api.ErrOverloaded].
-func (b Blobs) Write(ctx context.Context, req api.WriteBlobRequest) error {
+// Write returns when a piece is committed, with the newest cut that may lack it. A second copy changes nothing. Errors:
+// [api.ErrInvalid], [api.ErrNoSpace], [api.ErrFrozen], [api.ErrOverloaded].
+func (b Blobs) Write(ctx context.Context, req api.WriteBlobRequest) (uint64, error) {
 	p, cfg := req.Piece, &b.Of.loop.cfg
 	if err := partition.ValidateBlobPiece(req.Hub, p); err != nil {
-		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
+		return 0, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	taken, err := b.Of.takeRoom(ctx, len(p.Data)+len(p.Names))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer cfg.Memory.Replays.Give(taken)
 	if cfg.Stage != nil && !p.Last { // so that no other entry waits for the pieces of a long blob
@@ -31,8 +32,9 @@ func (b Blobs) Write(ctx context.Context, req api.WriteBlobRequest) error {
 		defer cfg.Stage(ctx, head, rests)()
 	}
 	byActivity := req.ByActivity || p.Token != ""
-	return b.change(ctx, func(l *loop) (refusal, err error) {
-		switch {
+	var cut uint64
+	err = b.change(ctx, func(l *loop) (refusal, err error) {
+		switch cut = l.cut; {
 		case l.holdsAttempts() && !byActivity:
 			return api.ErrFrozen, nil
 		case l.stillPaused():
@@ -48,6 +50,10 @@ func (b Blobs) Write(ctx context.Context, req api.WriteBlobRequest) error {
 		}
 		return refusal, err
 	})
+	if err != nil {
+		return 0, err // the loop may still set the cut
+	}
+	return cut, nil
 }
 
 // Read returns a piece; see [partition.ReadBlobPiece]. A blob never changes, so only a missing one needs the read check.
@@ -89,23 +95,21 @@ type DeleteBlobsRequest struct {
 	Blobs     []partition.LooseBlob
 }
 
-// Delete returns how many blobs it has deleted, when that is committed; see [partition.DeleteLooseBlob].
-func (b Blobs) Delete(ctx context.Context, req DeleteBlobsRequest) (int, error) {
-	deleted := 0
-	err := b.change(ctx, func(l *loop) (refusal, _ error) {
-		for _, loose := range req.Blobs {
-			if gone, err := partition.DeleteLooseBlob(&l.state, l.cfg.Partition, loose); err != nil {
-				return nil, err
-			} else if gone {
-				deleted++
-			}
+// Delete returns when the deletion is committed; see [partition.DeleteLooseBlob].
+func (b Blobs) Delete(ctx context.Context, req DeleteBlobsRequest) error {
+	return b.change(ctx, func(l *loop) (refusal, err error) {
+		for i := 0; i < len(req.Blobs) && err == nil; i++ {
+			_, err = partition.DeleteLooseBlob(&l.state, l.cfg.Partition, req.Blobs[i])
 		}
-		return nil, nil
+		return nil, err
 	})
-	if err != nil {
-		return 0, err // the loop may still count
-	}
-	return deleted, nil
+}
+
+// inheritBlobs lets an attempt that was dispatched keep the blobs in its progress; see [partition.InheritBlobs].
+func (ac *activities) inheritBlobs(task *contract.ActivityTask) error {
+	id := task.Attempt
+	heir := history.AttemptToken{Hub: id.Hub, Instance: id.Instance, Execution: id.Execution, TaskID: id.TaskID, Fence: id.Fence}
+	return partition.InheritBlobs(&ac.state, ac.cfg.Partition, heir, task.Progress, ac.now)
 }
 
 // deleteBlobs deletes some blobs of a task hub that is being emptied.

@@ -45,15 +45,16 @@ func (s *State) SearchBlobs(from []byte) (page NamedBlobs, err error) {
 			s.Rows.SeekGE(next)
 			continue
 		}
-		if size >= searchedAtOnce && !search.Continues(key) {
+		var value []byte
+		if value, err = s.Rows.Value(); err == nil {
+			err = search.Add(key, value)
+		}
+		if size >= searchedAtOnce { // the next page begins with this row again, and that is not the first one of this page
 			page.Next = bytes.Clone(key)
 			break
 		}
-		var value []byte
-		if value, err = s.Rows.Value(); err == nil {
-			size, err = size+len(key)+len(value), search.Add(key, value)
-			s.Rows.Next()
-		}
+		size += len(key) + len(value)
+		s.Rows.Next()
 	}
 	if err == nil {
 		err = s.Rows.Error()

@@ -58,34 +58,47 @@ func (c *Collector) Run(ctx context.Context) {
 			continue
 		}
 		began := time.Now()
-		loose, deleted, err := c.round(ctx, false)
+		found, err := c.round(ctx, false)
 		if rest = restFactor * time.Since(began); err != nil {
 			if rest = min(rest, lastPause); ctx.Err() == nil && !errors.Is(err, api.ErrFrozen) {
 				c.Log.Warn("could not collect the blobs that nothing names; the next round tries again", "error", err)
 			}
 		}
 		switch {
-		case deleted > 0 || loose == 0 || loose != before:
+		case found.unnamed > 0 || found.loose == 0 || found.loose != before:
 			pause = firstPause
 		case idle.Of(ctx) != nil: // each cut wakes a node that sleeps in simulated time
 			pause = 2 * min(pause, math.MaxInt64/4)
 		default:
 			pause = min(2*pause, lastPause)
 		}
-		before = loose
+		before = found.loose
 	}
 }
 
-// CollectAll deletes all blobs that nothing names, also those that only other such blobs name. It does not wait for the
-// grace after a request.
+// deepestNesting bounds the rounds of [Collector.CollectAll]. On a busy cluster, each of them may find new garbage.
+const deepestNesting = 20
+
+// CollectAll deletes all blobs that nothing names, also those that only other such blobs name, down to a depth of 20. It
+// does not wait for the grace after a request.
 func (c *Collector) CollectAll(ctx context.Context) error {
-	for deleted := 1; deleted > 0; {
-		var err error
-		if _, deleted, err = c.round(ctx, true); err != nil {
+	for range deepestNesting {
+		found, err := c.round(ctx, true)
+		if err != nil {
 			return fmt.Errorf("collect the blobs that nothing names: %w", err)
 		}
+		if !found.namedOthers {
+			return nil
+		}
 	}
+	c.Log.Warn("left deeply nested blobs for later rounds; compact again to remove them now", "depth", deepestNesting)
 	return nil
+}
+
+// findings are those of a round.
+type findings struct {
+	loose, unnamed int  // blobs
+	namedOthers    bool // an unnamed blob did
 }
 
 // candidates are loose blobs that no search has found yet.
@@ -94,53 +107,49 @@ type candidates map[history.BlobID]partition.LooseBlob
 // candidateBytes is the memory for one of them.
 const candidateBytes = 200
 
-// round returns how many blobs were loose, and how many of them it has deleted.
-func (c *Collector) round(ctx context.Context, eager bool) (loose, deleted int, err error) {
+// round deletes the loose blobs that nothing names. An eager one fails if it finds some in a frozen cluster.
+func (c *Collector) round(ctx context.Context, eager bool) (found findings, err error) {
 	l := c.Layouts.Current()
-	if l == nil || l.FormatLevel < history.BlobLevel || l.Freeze.Stage >= freeze.Frozen {
-		return 0, 0, nil
+	if l == nil || l.FormatLevel < history.BlobLevel || l.Freeze.Stage >= freeze.Frozen && !eager {
+		return found, nil
 	}
 	ctx = route.LimitSearch(ctx, leaderSearch)
 	most, batch := math.MaxInt, candidates{}
 	if c.Memory > 0 {
 		most = int(c.Memory / 16 / candidateBytes)
 	}
-	sweep := func() error {
-		n, err := c.sweep(ctx, l, batch)
-		deleted, batch = deleted+n, candidates{}
-		return err
-	}
 	for _, p := range l.Partitions {
 		for q, more := (api.LooseBlobsRequest{Partition: p.ID, Eager: eager}), true; more; {
 			page, err := route.LooseBlobs.Read(ctx, c.Router, q)
 			for _, b := range page.Blobs {
-				batch[b.ID], loose = b, loose+1
+				batch[b.ID] = b
 			}
-			if err == nil && len(batch) >= most {
-				err = sweep()
+			if found.loose += len(page.Blobs); err == nil && len(batch) >= most {
+				err, batch = c.sweep(ctx, l, batch, &found), candidates{}
 			}
 			if err != nil {
-				return loose, deleted, err
+				return found, err
 			}
 			q.From, more = page.Next, len(page.Next) > 0
 		}
 	}
-	err = sweep()
-	return loose, deleted, err
+	err = c.sweep(ctx, l, batch, &found)
+	return found, err
 }
 
-// sweep deletes the candidates that no row names, and returns how many.
-func (c *Collector) sweep(ctx context.Context, l *layout.Layout, batch candidates) (deleted int, err error) {
+// sweep deletes the candidates that no row names, and adds them to the findings.
+func (c *Collector) sweep(ctx context.Context, l *layout.Layout, batch candidates, found *findings) error {
 	if len(batch) == 0 {
-		return 0, nil
+		return nil
 	}
 	if err := c.search(ctx, l, batch); err != nil {
-		return 0, err
+		return err
 	}
 	unnamed := make(map[uint32][]partition.LooseBlob)
 	for id, b := range batch {
 		p := c.Layouts.PartitionOf(id.Slot())
 		unnamed[p] = append(unnamed[p], b)
+		found.unnamed, found.namedOthers = found.unnamed+1, found.namedOthers || b.NamesOthers
 	}
 	for p, left := range unnamed {
 		for len(left) > 0 {
@@ -148,13 +157,12 @@ func (c *Collector) sweep(ctx context.Context, l *layout.Layout, batch candidate
 			for pieces := 0; count < len(left) && pieces < partition.BlobPiecesAtOnce; count++ {
 				pieces += left[count].Pieces
 			}
-			n, err := route.DeleteBlobs.Read(ctx, c.Router, leader.DeleteBlobsRequest{Partition: p, Blobs: left[:count]})
-			if err != nil {
-				return deleted, err
+			if _, err := route.DeleteBlobs.Read(ctx, c.Router, leader.DeleteBlobsRequest{Partition: p, Blobs: left[:count]}); err != nil {
+				return err
 			}
-			deleted, left = deleted+n, left[count:]
+			left = left[count:]
 		}
 	}
-	c.Log.Debug("collected blobs", "deleted", deleted)
-	return deleted, nil
+	c.Log.Debug("collected blobs", "unnamed", len(batch))
+	return nil
 }

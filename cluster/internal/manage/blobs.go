@@ -45,25 +45,19 @@ func (b *Blobs) write(ctx context.Context, req api.WriteBlobRequest) (err error)
 	if req.Partition, err = b.partitionOf(ctx, p.Blob); err != nil {
 		return err
 	}
-	if b.layouts.FormatLevel() < history.BlobLevel {
-		return fmt.Errorf("%w before it can store blobs", local.ErrNeedsUpgrade)
-	}
 	if p.Number == 0 && p.Token == "" && !req.ByActivity { // what has started goes on
 		if refusal := b.admission.CheckSize(ctx, req.Hub); refusal != nil {
 			return refusal
 		}
 	}
-	return b.router.Naming(ctx, req.Hub, p.Blob.Slot(), api.BlobsIn(p.Names), func() error {
-		_, err := route.WriteBlob.Read(ctx, b.router, req)
-		return err
-	})
+	return b.router.WriteBlob(ctx, req)
 }
 
 // ReadPiece returns a piece without data if there is no such blob or piece.
 func (b *Blobs) ReadPiece(ctx context.Context, hub history.TaskHub, id history.BlobID, number int) (history.BlobPiece, error) {
 	partition, err := b.partitionOf(ctx, id)
-	if err != nil || b.layouts.FormatLevel() < history.BlobLevel {
-		return history.BlobPiece{Blob: id, Number: number}, err
+	if err != nil {
+		return history.BlobPiece{}, err
 	}
 	return route.ReadBlob.Read(ctx, b.router, api.ReadBlobRequest{Partition: partition, Hub: hub, Blob: id, Number: number})
 }
@@ -74,6 +68,9 @@ func (b *Blobs) partitionOf(ctx context.Context, id history.BlobID) (uint32, err
 	}
 	if err := b.router.AwaitLayout(ctx); err != nil {
 		return 0, err
+	}
+	if b.layouts.FormatLevel() < history.BlobLevel { // this node may be the last to learn of an upgrade, so no blob counts as missing
+		return 0, fmt.Errorf("%w before it can store blobs", local.ErrNeedsUpgrade)
 	}
 	return b.layouts.PartitionOf(id.Slot()), nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
@@ -34,21 +35,17 @@ func (ad *Admin) CompactNode(ctx context.Context, name string) (Compacted, error
 	if _, ok := l.Node(to); !ok {
 		return Compacted{}, fmt.Errorf("compact node %q: %w", name, ErrNoNode)
 	}
+	if _, err := ad.barriers(ctx, l); err != nil { // or delivered messages would keep the blobs that they name
+		return Compacted{}, err
+	}
 	if err := ad.collector.CollectAll(ctx); err != nil {
 		return Compacted{}, err
 	}
-	indexes := make([]uint64, len(l.Partitions))
-	err := route.InParallel(len(indexes), func(i int) (err error) {
-		indexes[i], err = ad.barrier(ctx, l.Partitions[i].ID)
-		return err
-	})
+	through, err := ad.barriers(ctx, l)
 	if err != nil {
 		return Compacted{}, err
 	}
-	req := compactRequest{Through: make(map[raftlog.GroupID]uint64)}
-	for i, index := range indexes {
-		req.Through[raftlog.GroupID(l.Partitions[i].ID)] = index
-	}
+	req := compactRequest{through}
 	if to == ad.self {
 		return ad.compactHere(ctx, req)
 	}
@@ -60,6 +57,20 @@ func (ad *Admin) CompactNode(ctx context.Context, name string) (Compacted, error
 		return done, fmt.Errorf("compact node %q: %w", name, err)
 	}
 	return done, nil
+}
+
+// barriers is [Admin.barrier] for all partitions.
+func (ad *Admin) barriers(ctx context.Context, l *layout.Layout) (map[raftlog.GroupID]uint64, error) {
+	indexes := make([]uint64, len(l.Partitions))
+	err := route.InParallel(len(indexes), func(i int) (err error) {
+		indexes[i], err = ad.barrier(ctx, l.Partitions[i].ID)
+		return err
+	})
+	through := make(map[raftlog.GroupID]uint64)
+	for i, index := range indexes {
+		through[raftlog.GroupID(l.Partitions[i].ID)] = index
+	}
+	return through, err
 }
 
 // barrier writes an entry without data to the log of a partition, and returns its index. Nodes that have

@@ -15,12 +15,10 @@ import (
 
 // The requests about blobs. Those that change a partition may be repeated like reads.
 var (
-	WriteBlob = declareReading(reading[api.WriteBlobRequest, struct{}]{
+	writeBlob = declareReading(reading[api.WriteBlobRequest, uint64]{
 		method:    "blob/write",
 		partition: func(q api.WriteBlobRequest) uint32 { return q.Partition },
-		call: noAnswer(func(l *leader.Leader, ctx context.Context, q api.WriteBlobRequest) error {
-			return leader.Blobs{Of: l}.Write(ctx, q)
-		}),
+		call:      onBlobs(leader.Blobs.Write),
 	})
 	ReadBlob = declareReading(reading[api.ReadBlobRequest, history.BlobPiece]{
 		method:    "blob/read",
@@ -32,10 +30,12 @@ var (
 		partition: func(q api.LooseBlobsRequest) uint32 { return q.Partition },
 		call:      onBlobs(leader.Blobs.Loose),
 	})
-	DeleteBlobs = declareReading(reading[leader.DeleteBlobsRequest, int]{
+	DeleteBlobs = declareReading(reading[leader.DeleteBlobsRequest, struct{}]{
 		method:    "blob/delete",
 		partition: func(q leader.DeleteBlobsRequest) uint32 { return q.Partition },
-		call:      onBlobs(leader.Blobs.Delete),
+		call: noAnswer(func(l *leader.Leader, ctx context.Context, q leader.DeleteBlobsRequest) error {
+			return leader.Blobs{Of: l}.Delete(ctx, q)
+		}),
 	})
 	nameBlobs = declareReading(reading[api.NameBlobsRequest, struct{}]{
 		method:    "blob/name",
@@ -69,42 +69,39 @@ func (r *Router) FollowCut(ctx context.Context, partition uint32, number uint64)
 	return followCut.Read(ctx, r, cutRequest{partition, number})
 }
 
-// namedAtOnce is how many blobs one entry notes as named.
-const namedAtOnce = 1000
-
-// Naming calls send, which stores the names of blobs in the partition of a slot. A caller carries them there outside of
-// the lanes, so no cut knows of their way:
-//
-//   - Before, the partition follows those of the blobs into their cut. So no backup has a name without its blob.
-//   - Afterwards, the blobs count as used. So no collector deletes them that has searched the partition before.
-func (r *Router) Naming(ctx context.Context, hub history.TaskHub, slot history.Slot, blobs []history.BlobID, send func() error) error {
-	if len(blobs) == 0 {
-		return send()
+// WriteBlob stores a piece. Callers carry the name of a blob to any partition, outside of the lanes. So after the last
+// piece, all partitions take part in the newest cut that may lack the blob. Then no backup has a name without its blob.
+func (r *Router) WriteBlob(ctx context.Context, req api.WriteBlobRequest) error {
+	cut, err := writeBlob.Read(ctx, r, req)
+	if err == nil {
+		err = r.noteNamed(ctx, req.Hub, api.BlobsIn(req.Piece.Names))
 	}
-	if err := r.AwaitLayout(ctx); err != nil {
+	if err != nil || !req.Piece.Last || cut <= r.commonCut.Load() {
 		return err
 	}
-	if r.layouts.FormatLevel() < history.BlobLevel {
-		return send()
-	}
-	target, homes := r.layouts.PartitionOf(slot), r.byPartition(hub, blobs)
-	err := InParallel(len(homes), func(i int) error {
-		if homes[i].Partition == target {
-			return nil
-		}
-		cut, err := r.FollowCut(ctx, homes[i].Partition, 0)
-		if err == nil && cut > 0 {
-			_, err = r.FollowCut(ctx, target, cut)
-		}
+	all := r.layouts.Current().Partitions
+	err = InParallel(len(all), func(i int) error {
+		_, err := r.FollowCut(ctx, all[i].ID, cut)
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("ask the partition of a blob: %w", err)
+		return fmt.Errorf("tell all partitions of a new blob: %w", err)
 	}
-	if err := send(); err != nil {
-		return err
+	r.commonCut.Store(cut)
+	return nil
+}
+
+// namedAtOnce is how many blobs one entry notes as named.
+const namedAtOnce = 1000
+
+// noteNamed follows a request that has stored the names of blobs. They count as used then, so no collector deletes them
+// that has searched the partition of the request before.
+func (r *Router) noteNamed(ctx context.Context, hub history.TaskHub, blobs []history.BlobID) error {
+	if len(blobs) == 0 || r.layouts.FormatLevel() < history.BlobLevel {
+		return nil
 	}
-	err = InParallel(len(homes), func(i int) (err error) {
+	homes := r.byPartition(hub, blobs)
+	err := InParallel(len(homes), func(i int) (err error) {
 		q := homes[i]
 		for q.Blobs = range slices.Chunk(homes[i].Blobs, namedAtOnce) {
 			if _, err = nameBlobs.Read(ctx, r, q); err != nil {

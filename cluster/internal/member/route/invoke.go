@@ -118,12 +118,10 @@ func (k *kind) invokeWithIdentity(ctx context.Context, r *Router, h head, q, ans
 
 // invokeAsIs brings a request to the leader unchanged.
 func (k *kind) invokeAsIs(ctx context.Context, r *Router, h head, q, answer any) error {
-	var blobs []history.BlobID
-	if !k.storesNothing {
-		blobs = api.BlobsIn(q)
+	err := k.send(ctx, r, q, answer)
+	if err == nil && !k.storesNothing {
+		return r.noteNamed(ctx, h.instance.Hub, api.BlobsIn(q))
 	}
-	ref := h.instance
-	err := r.Naming(ctx, ref.Hub, history.SlotOf(ref.Hub, ref.ID), blobs, func() error { return k.send(ctx, r, q, answer) })
 	r.Refusals.Note(h.instance.Hub, err)
 	return err
 }

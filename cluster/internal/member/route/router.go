@@ -53,6 +53,8 @@ type Router struct {
 	// Refusals counts the requests that were refused under load.
 	Refusals Refusals
 	echoes   echoes
+	// commonCut is a cut in which all partitions are known to have taken part.
+	commonCut atomic.Uint64
 
 	mu    sync.Mutex             // guards hints
 	hints map[uint32]peer.NodeID // the nodes that are said to lead groups
