@@ -1,0 +1,185 @@
+//go:build long
+
+package nodetest
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+)
+
+// Messages between the partitions had the names a moment ago, and one blob is only named by another one.
+func TestPurgeLeavesNoByteOfABlob(t *testing.T) {
+	inGallery(t, func(t *testing.T, g *gallery) {
+		secret := rand.Text()
+		g.stash("index", g.upload([]byte("see "+g.upload([]byte(secret)))))
+		ids := []history.InstanceID{"index"}
+		for i := range 4 {
+			ids = append(ids, history.InstanceID(fmt.Sprint("e", i)))
+			_, err := client.Execute(t.Context(), g.c, exhibit, photo{Motif: secret, Pieces: i % 2}, client.WithID(ids[i+1]))
+			g.must(err)
+		}
+		g.purge(ids...)
+		for _, name := range []string{"a", "b", "c"} {
+			if len(filesWith(t, g.disks[name], "/data", secret)) == 0 {
+				t.Errorf("%s: the content is gone before the stores are compacted, so this test shows nothing", name)
+			}
+			_, err := g.nodes["a"].CompactNode(g.within(10*time.Minute), name)
+			g.must(err)
+			if files := filesWith(t, g.disks[name], "/data", secret); len(files) > 0 {
+				t.Errorf("%s still has the content in %s", name, strings.Join(files, ", "))
+			}
+		}
+	})
+}
+
+var (
+	album = reprise.NewEntity[bool]("album")
+	leaf  = reprise.NewOperation[reprise.None, reprise.None](album, "leaf")
+)
+
+func TestEachFormOfANameKeepsItsBlob(t *testing.T) {
+	inGallery(t, func(t *testing.T, g *gallery) {
+		kept := map[reprise.Blob]photo{}
+		for form, store := range map[string]func(reprise.Blob){
+			"text":             func(b reprise.Blob) { g.stash("text", "see "+string(b)) },
+			"a field of bytes": func(b reprise.Blob) { g.stash("bytes", struct{ Body []byte }{[]byte(`{"file":"` + b + `"}`)}) },
+			"a long input":     func(b reprise.Blob) { g.stash("long", randomText(1, 9<<19)+string(b)) },
+			"the ID of a run":  func(b reprise.Blob) { g.stash(string(b), 1) },
+			"the key of an entity": func(b reprise.Blob) {
+				_, err := client.CallEntity(t.Context(), g.c, album.Key(string(b)), leaf, reprise.None{})
+				g.must(err)
+			},
+		} {
+			p, id := photo{Motif: form}, fmt.Sprint("d", len(kept))
+			b := g.developed(id, p)
+			store(b)
+			kept[b] = p
+			g.purge(history.InstanceID(id))
+		}
+		dropped := g.developed("dropped", photo{Motif: "nothing"})
+		g.purge("dropped")
+		g.collect()
+		for b, p := range kept {
+			if g.wantBlob(b, p.content()); t.Failed() {
+				t.Fatalf("its name was in %s", p.Motif)
+			}
+		}
+		g.wantBlob(dropped, nil)
+	}, func(w *testCluster) {
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, leaf, func(_ *reprise.EntityContext, seen *bool, none reprise.None) (reprise.None, error) {
+				*seen = true
+				return none, nil
+			})
+		}
+	})
+}
+
+// The second attempt gets a blob as progress, saves other progress, and returns the blob much later.
+func TestAnAttemptKeepsTheBlobsOfItsProgress(t *testing.T) {
+	resume := reprise.NewActivity[reprise.None, reprise.Blob]("resume", reprise.Retry(2, time.Second))
+	resuming := reprise.NewOrchestrator[reprise.None, reprise.Blob]("resuming")
+	inGallery(t, func(t *testing.T, g *gallery) {
+		ref := g.launch(g.nodes["a"], startOf("resuming", "r", nil))
+		time.Sleep(10 * time.Second)
+		g.collect()
+		g.wantBlob(reprise.Blob(strings.Trim(string(g.end("a", ref).Output), `"`)), []byte("first half"))
+		g.wantPieces(1)
+	}, func(w *testCluster) {
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, resuming, func(o *reprise.Orchestration, none reprise.None) (reprise.Blob, error) { return resume.Call(o, none) })
+			reprise.Bind(r, resume, func(ctx context.Context, _ reprise.None) (reprise.Blob, error) {
+				b, err := reprise.Progress[reprise.Blob](ctx)
+				if b != "" {
+					err = reprise.Heartbeat(ctx, 2)
+					time.Sleep(20 * time.Second)
+					return b, err
+				}
+				_, inVain := reprise.WriteBlob(ctx, strings.NewReader("in vain"))
+				b, failed := reprise.WriteBlob(ctx, strings.NewReader("first half"))
+				return "", errors.Join(err, inVain, failed, reprise.Heartbeat(ctx, b), errors.New("the second half has failed"))
+			})
+		}
+	})
+}
+
+// Nobody asks for these rounds, and a reader learns what has happened.
+func TestBlobsAreCollectedOnFullDisks(t *testing.T) {
+	all := []string{"a", "b", "c"}
+	inGallery(t, func(t *testing.T, g *gallery) {
+		p := photo{Motif: "field", Pieces: 1}
+		kept, purged := g.developed("kept", p), g.developed("purged", p)
+		r, err := g.c.OpenBlob(g.within(time.Hour), purged)
+		g.must(err)
+		defer r.Close()
+		g.setFree(diskLow, all...)
+		if _, err := g.c.WriteBlob(g.within(time.Minute), strings.NewReader("new")); !errors.Is(err, client.ErrNoSpace) {
+			t.Errorf("an upload with little space: %v", err)
+		}
+
+		g.setFree(diskNone, all...)
+		g.purge("purged")
+		time.Sleep(70 * time.Second) // a round
+		g.wantBlob(kept, p.content())
+		g.wantBlob(purged, nil)
+		if _, err := io.ReadAll(r); !errors.Is(err, reprise.ErrNoBlob) {
+			t.Errorf("reading on in a blob that was deleted: %v", err)
+		}
+	}, func(w *testCluster) { w.withDisks(all...) })
+}
+
+func TestCompactionSaysThatAFreezeKeepsBlobs(t *testing.T) {
+	inGallery(t, func(t *testing.T, g *gallery) {
+		a, b := g.nodes["a"], g.developed("d", photo{Motif: "ice"})
+		g.must(a.FreezeCluster(g.within(time.Minute)))
+		g.collect() // there is nothing to delete
+		g.must(a.ThawCluster(g.within(time.Minute)))
+		g.purge("d")
+		g.must(a.FreezeCluster(g.within(time.Minute)))
+		if _, err := a.CompactNode(g.within(time.Minute), "a"); !errors.Is(err, api.ErrFrozen) {
+			t.Errorf("a compaction that cannot delete a blob: %v", err)
+		}
+		g.must(a.ThawCluster(g.within(time.Minute)))
+		g.collect()
+		g.wantBlob(b, nil)
+	})
+}
+
+// Links are slow, so each kill meets the round at another step.
+func TestLeadersChangeWhileBlobsAreCollected(t *testing.T) {
+	inGallery(t, func(t *testing.T, g *gallery) {
+		p := photo{Motif: "cloud"}
+		kept := g.developed(g.idLedBy("c", "d"), p)
+		g.stash(g.idLedBy("b", "s"), kept)
+		g.purge(history.InstanceID(g.idLedBy("c", "d")))
+		g.network.SetUsual(peer.Fault{MinDelay: 5 * time.Millisecond, MaxDelay: 5 * time.Millisecond})
+		for step := range 6 {
+			id := g.idLedBy("b", fmt.Sprint("gone", step, "-"))
+			gone := g.developed(id, p)
+			g.purge(history.InstanceID(id))
+			done := make(chan error)
+			a, ctx := g.nodes["a"], g.within(10*time.Minute)
+			go func() { _, err := a.CompactNode(ctx, "a"); done <- err }()
+			time.Sleep(time.Duration(10+20*step) * time.Millisecond)
+			g.kill("b")
+			g.must(<-done)
+			g.wantBlob(kept, p.content())
+			g.wantBlob(gone, nil)
+			g.start("b", 3)
+			g.open("b")
+			g.eventually(g.nodes["a"], "leaders are spread", spreadAsPreferred)
+		}
+	})
+}
