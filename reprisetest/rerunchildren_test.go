@@ -244,6 +244,37 @@ func TestRerunOfAFailedChildWithItsParents(t *testing.T) {
 	})
 }
 
+// All children have one name, so a decision that is meant for "r.a.!" also applies to the child that has the step.
+func TestRerunIsRefusedIfItsChildKeepsItsFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": "a", "r.a": "send !"})
+		c.plans("r", "send keep-failure clan", "[from] r:clan:unclaimed")
+		c.plans("r.a", "^send keep-failure clan", "[from] r:clan:unclaimed")
+		c.is(c.rewind("r.a", "^send keep-failure 2 deliver clan"), "Failed", "r.a:send")
+	})
+}
+
+// The parent has canceled the child, so its history has no failure of that one.
+func TestRerunIsRefusedIfItsChildStaysCanceled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": "a", "r.a": "send approve"})
+		c.is(client.Cancel(t.Context(), c.Client(), "r"), "Canceled", "")
+		opts := client.RewindOptions{Undone: history.Undone("").AllowRepeats(), Guard: guardOf("send keep-failure clan")}
+		if err := c.Client().RewindWith(t.Context(), "r", opts); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "keeps its failure") {
+			t.Fatalf("got %v, want a refusal", err)
+		}
+		opts.Guard = guardOf("send")
+		c.is(c.Client().RewindWith(t.Context(), "r", opts), "Running", "r.a:send")
+	})
+}
+
+func TestRerunLeavesOutAChildThatKeepsItsFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": "a,!"})
+		c.is(c.rewind("r", "pay keep-failure clan"), "Failed", "r.a:pay")
+	})
+}
+
 func TestRerunTakesTheLastCallOfEachChild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newClan(t, startInNode, map[reprise.InstanceID]string{"r": "a,b", "r.b": "ask pay ask"})

@@ -60,7 +60,7 @@ func (w *Plan) WantedChildren(of history.InstanceID, isRefused func(history.Even
 		all[id] = c
 		// The type of a failure does not tell whether it has begun: it may pass on the refused start of its own child.
 		c.MustExist = c.MustExist || d.IsUnclear() || f != nil && !f.NotBegun()
-		if c.Canceled = c.Canceled || max(d.askedRow, d.CanceledRow) >= 0; !w.RunsAgain(d) {
+		if c.Canceled = c.Canceled || max(d.askedRow, d.CanceledRow) >= 0; !w.RunsAgain(d) || w.MarkOf(d).KeepsFailure(w.Guard) {
 			continue
 		}
 		if c.TakenIn, c.TakenTask = "", 0; f != nil && f.Type == history.FailureExists {

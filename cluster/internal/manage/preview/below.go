@@ -278,6 +278,26 @@ func (t *rewoundTree) refuseGone() {
 		c.ID, shell.Join([]string{c.Name})), history.ObjectionDecision)
 }
 
+// refuseUnreached objects if the point lies only in children that keep their failures. A decision by name may be meant for
+// other steps, and the operator would take the step for repaired. All children with a point must have been read.
+func (t *rewoundTree) refuseUnreached() {
+	below := t.out.Found.Below
+	startsAnew := func(c history.WantedChild) bool { return hasPointIn(below, c.ID) }
+	if t.out.Refusal != "" || t.out.Guard.Pick != history.PickChild || len(below) == 0 || t.reopened > 0 || slices.ContainsFunc(t.plan.childrenAnew(), startsAnew) {
+		return
+	}
+	for below[0].Own.Pick == history.PickChild && len(below[0].Below) > 0 {
+		below = below[0].Below
+	}
+	t.refuse(fmt.Sprintf("the step lies in its sub-orchestration %q, and would not run, because that one or one above it keeps its failure; "+
+		"leave out that --keep-failure; to keep other failures, rewind that one with --with-parents, and give their numbers", below[0].Instance), history.ObjectionFrom)
+}
+
+// hasPointIn reports whether a run is among some points, or below them.
+func hasPointIn(points []history.ChildPoint, id history.InstanceID) bool {
+	return slices.ContainsFunc(points, func(p history.ChildPoint) bool { return p.Instance == id || hasPointIn(p.Below, id) })
+}
+
 // addReopened is [rewoundTree.addChild] for a child with a point.
 func (t *rewoundTree) addReopened(ctx context.Context, req api.ForecastRequest) (err error) {
 	p := req.Child.Point

@@ -108,6 +108,7 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 		} else if text != "" {
 			t.refuse(text, history.ObjectionDecision)
 		}
+		t.refuseUnreached()
 	} else if t.sum.MoreChildren > 0 && t.out.Refusal == "" {
 		t.addUnread(fmt.Sprintf("%d of its sub-orchestrations were not read", t.sum.MoreChildren))
 	}
