@@ -197,6 +197,7 @@ func (g *guarded) cancelHeld(id int32, awaited bool) (done bool, err error) {
 		return false, err
 	}
 	h, m := heldStep{id, k}, k.Mark
+	var f *history.Failure
 	switch isChild := m.Step.Kind == history.StepChild; {
 	case m.Step.Kind == history.StepCall && !m.Again: // an entity carries it out even so
 		k.Held.Abandoned = true
@@ -208,14 +209,14 @@ func (g *guarded) cancelHeld(id int32, awaited bool) (done bool, err error) {
 	case isChild && k.Held.Again:
 		g.fail(id, m, m.Failure)
 	default:
-		f := &history.Failure{Type: history.FailureCanceled, NonRetriable: true, MayHaveActed: k.Unclear,
+		f = &history.Failure{Type: history.FailureCanceled, NonRetriable: true, MayHaveActed: k.Unclear,
 			Message: fmt.Sprintf("%s %q was canceled", m.Step.Kind, m.Step.Name)}
 		if !k.Unclear {
 			f = f.AsNotBegun()
 		}
 		g.fail(id, m, f)
 	}
-	return true, g.drop(h)
+	return true, g.withdraw(h, f)
 }
 
 // oldFailure returns what the code gets for a step with [history.KeepFailure].

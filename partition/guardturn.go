@@ -180,7 +180,7 @@ func (g *guarded) releaseAllowed(now bool) error {
 			continue
 		case keepsFailure(h):
 			g.fail(h.id, h.Mark, oldFailure(h.Mark))
-			bytes, err = h.Mark.Failure.Bytes(), g.drop(h)
+			bytes, err = h.Mark.Failure.Bytes(), g.withdraw(h, nil)
 		case onlyFailures, waits[target], overtaken(h), g.holds(h.Mark):
 			waits[target] = target != ""
 			continue

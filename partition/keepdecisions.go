@@ -17,7 +17,7 @@ func (w *rewinding) keepDecisions() error {
 	}
 	inline := w.inlineBytes()
 	for _, d := range w.Past.InDecidedOrder() {
-		if d.Row < w.Cut && (d.Local == nil || !w.MayBeRetried(d)) || d.Void || d.BeginsAgain {
+		if d.Row < w.Cut && (d.Local == nil || !w.MayBeRetried(d)) || d.Void || d.BeginsAgain || d.IsNew() {
 			continue
 		}
 		if prefix, k := w.keptRow(d); prefix != nil {

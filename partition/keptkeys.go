@@ -22,6 +22,7 @@ import (
 //	impasseGroup           one row that says why it is parked; see guardpark.go
 //	itemsGroup             items of streams; a hash of their stream and row follows the group; see keptitems.go
 //	pointsGroup            points for children; a hash of their ID follows the group; see childpoints.go
+//	unsentGroup            new steps that have ended while they were held; see guardunsent.go
 //	even, below triesEnd   what the tries of an activity share; see kepttries.go and guardreruns.go
 //	odd                    timers, and decisions that a release before 0.4 has kept; the group is their sameness
 const (
@@ -34,6 +35,7 @@ const (
 	impasseGroup  = 20
 	itemsGroup    = 22
 	pointsGroup   = 32
+	unsentGroup   = 34
 	triesEnd      = 1 << 48
 )
 

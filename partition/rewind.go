@@ -80,7 +80,7 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 	if f := failureForParent(a, w.Past.End); r.Parent != nil && f != nil && f.OutcomeUnclear() && w.Past.ActedSince(0) {
 		r.WasUnclear = true // its parent may want it for an earlier try, which has failed clearly
 	}
-	if err := w.forgetLate(); err != nil {
+	if err := cmp.Or(w.forgetLate(), w.forgetUnsent()); err != nil {
 		return fx, err
 	}
 	if err := forgetGroups(s, r, triesPrefix(a, r.Execution), rows.KeptPrefix(a, untakenGroup)); err != nil {
@@ -135,6 +135,7 @@ type rewinding struct {
 	sizes  []historySize   // see [storedPast]
 	extra  []byte          // of the event of the rewind
 	late   map[int32]*kept // outcomes that came too late for the history
+	unsent map[int32]*kept // see guardunsent.go
 	now    time.Time
 	pause  time.Duration // since the end; timers stood still
 	reason string
@@ -282,7 +283,9 @@ func (w *rewinding) resume(fx *Effects) error {
 			storeMessage(w, w.a, w.r, failure, w.r.nextNumber(), rows.UnsplitBytes)
 			continue
 		}
-		if !w.forked {
+		if d.IsNew() && d.Tries == nil { // there is no old child; the tries of an activity still share a key
+			fx.again = nil
+		} else if !w.forked {
 			fx.again = &kept{TaskKey: d.TaskKey(), Unclear: w.mayHaveActed(d), UnclearChild: w.unclearChild(d), Reason: w.reason}
 		} else if fx.again = nil; d.HasStepKey() { // that belongs to the original
 			fx.again = &kept{TaskKey: history.TaskKey(w.r.Execution, d.ID-d.Body.(*history.TaskScheduled).SinceFirst)}

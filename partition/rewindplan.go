@@ -44,7 +44,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		return nil, unstoppable
 	}
 	refusal = cmp.Or(refusal, unstoppable, w.check(earlier.Left))
-	if err := w.addLateOutcomes(s, inbox); err != nil {
+	if err := cmp.Or(w.addLateOutcomes(s, inbox), w.addUnsent(s)); err != nil {
 		return nil, err
 	}
 	undecided := w.MarkRedone()

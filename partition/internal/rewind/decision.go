@@ -23,6 +23,7 @@ type Decision struct {
 	askedRow    int64
 	awaited     bool   // the code waits for its outcome after it has asked it to end; see cancels.go
 	notBegun    bool   // it was canceled before it began
+	unsent      bool   // see [Decision.MarkUnsent]
 	InputSum    uint64 // xxhash of its payload, if that is large
 	Tries       *Tries // of an activity; see joinTries
 	notedKey    string // see [history.Note].Key
@@ -56,6 +57,12 @@ type Decision struct {
 func (d *Decision) IsOpen(before int64) bool {
 	return d.Row < before && (d.Outcome == nil || d.OutcomeRow >= before) && (d.CanceledRow < 0 || d.CanceledRow >= before)
 }
+
+// MarkUnsent notes that the step was new after an earlier rewind, and has ended while that held it back.
+func (d *Decision) MarkUnsent() { d.unsent, d.notBegun = true, true }
+
+// IsNew reports whether such a step is new after this rewind, too. Otherwise the code gets its failure again.
+func (d *Decision) IsNew() bool { return d.unsent && !d.Settled }
 
 // IsWork reports whether a decision started something that may fail.
 func (d *Decision) IsWork() bool {

@@ -61,6 +61,9 @@ func NewStep(kind history.StepKind, name string, target history.InstanceID) *Mar
 	return &Mark{Step: &history.PlannedStep{Number: history.NoID, Kind: kind, Name: name, Target: target, Before: history.WasNotAsked}}
 }
 
+// IsNew reports whether the step has not run before the rewind.
+func (m *Mark) IsNew() bool { return m.Step.Before == history.WasNotAsked }
+
 // Earlier returns the mark for a later rewind. Nobody knows any more what has followed the step, or what it has
 // followed, so it waits for all others, and they for it; but see [Mark.passesEarlier].
 func (m Mark) Earlier() *Mark {
@@ -148,6 +151,10 @@ func (w *Plan) markSteps() {
 			m.Step.Reason = history.ReasonRewound
 		}
 		if last.Void && u == nil && m.IsForgottenUndo() {
+			continue
+		}
+		if last.IsNew() && w.reruns(s) {
+			m.Step.Before, m.Step.Failure = history.WasNotAsked, ""
 			continue
 		}
 		if m.Again = last.Void || (!s.completed() || last.Reopened) && last.IsStep() && !last.Settled; m.Again && !last.Void {

@@ -153,7 +153,7 @@ func (c *Claims) Overtaken(held []Held, g *history.Guard, itemsOf func(i int) ([
 			}
 			together = nil
 		}
-		isNew := h.Step.Before == history.WasNotAsked
+		isNew := h.IsNew()
 		found[h.ID] = h.Again && exposed(h) && (h.overtaken || h.ID <= c.overtaken)
 		if !isNew && fresh.steps == 0 {
 			continue

@@ -42,7 +42,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 			line.Fate, line.Reason = history.FateDecide, history.ReasonUndone
 		case s.first().repeats != "" && !w.Choice.AllowsRepeats():
 			line.Fate, line.Reason = history.FateDecide, s.first().repeats
-		case m.Again && w.reruns(s) && !m.KeepsFailure(w.Guard) && !m.IsForgottenUndo():
+		case (m.Again || m.IsNew()) && w.reruns(s) && !m.KeepsFailure(w.Guard) && !m.IsForgottenUndo():
 			if line = claims.Describe(m, w.Guard, m.NeedsDecision(w.Guard)); !t.Guarded && line.Reason != history.ReasonSentAgain {
 				line.Reason = history.ReasonNewKey
 			}
