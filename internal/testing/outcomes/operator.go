@@ -38,6 +38,7 @@ type operator struct {
 	keptFailures []string
 	// outdated has the old results of the steps that are redone, and the messages that the code must not get again.
 	outdated []receipt
+	blockage
 }
 
 // park is what a run that needs a decision has told the operator.
@@ -211,7 +212,9 @@ func (o *order) awaitEnd(ctx context.Context, id reprise.InstanceID) error {
 		}
 		_, _, all := o.ledger.read()
 		for _, id := range all {
-			if err := o.attend(id); err != nil {
+			if err := o.attend(id); errors.Is(err, errBlocked) {
+				return err
+			} else if err != nil {
 				o.tolerate("decide for "+string(id), err)
 			}
 		}
@@ -221,7 +224,9 @@ func (o *order) awaitEnd(ctx context.Context, id reprise.InstanceID) error {
 // attend makes one decision for a run, if it needs one. Without a harmless one, the run stays parked for longer than
 // its timers. Then the program is terminated, because others may wait for its place.
 func (o *order) attend(id reprise.InstanceID) error {
-	if in, err := o.client.Status(o.ctx, id); err != nil || in.Parked == "" {
+	if in, err := o.client.Status(o.ctx, id); err == nil && isBlocked(in) {
+		return o.attendBlocked(in)
+	} else if err != nil || in.Parked == "" {
 		return err
 	}
 	plan, err := o.plan(id, client.RewindOptions{})

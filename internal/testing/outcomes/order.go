@@ -97,6 +97,9 @@ func (o *order) run() {
 		}
 		if o.await() && o.gather(e) {
 			e.judge(o.complain)
+		} else if o.blocked.ID != "" && !o.advised {
+			o.unblock(e)
+			continue
 		}
 		for len(repairs) > 0 && o.sound() && !o.repair(repairs[0], e) {
 			repairs = repairs[1:]
@@ -151,7 +154,9 @@ func (o *order) await() bool {
 	for {
 		before, _, ids := o.ledger.read()
 		for _, id := range ids {
-			if err := o.awaitEnd(ctx, id); err != nil && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrReplaced) {
+			if err := o.awaitEnd(ctx, id); errors.Is(err, errBlocked) {
+				return false
+			} else if err != nil && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrReplaced) {
 				why, problem := o.client.Why(o.ctx, id)
 				o.complain(runsEnd, "%s: %v: %q", id, errors.Join(err, problem), why.Sentences)
 				return false
@@ -280,7 +285,7 @@ func (o *order) repair(r Repair, e *evidence) bool {
 		clear(o.messages)
 		o.mu.Unlock()
 	}
-	e.repairs = append(e.repairs, r.Do)
+	e.repairs, o.blocked, o.advised = append(e.repairs, r.Do), client.Instance{}, false
 	return true
 }
 

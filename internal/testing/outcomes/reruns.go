@@ -25,6 +25,7 @@ import (
 const (
 	namedResult, namedFailure = "named a result", "named a failure"
 	namedInChild, noFlag      = "named a step in a child", "without --allow-repeats"
+	blockedParent             = "a child could not go back"
 )
 
 // point is a step in the history of a run.
@@ -163,6 +164,11 @@ func (o *order) rerun(root reprise.InstanceID, r Repair, e *evidence) error {
 	if named == nil || r.Do == Interrupt && !o.gather(e) { // the evidence must have the effects of these steps
 		return client.ErrRefused
 	}
+	return o.rerunFrom(root, named, id, g, r, e)
+}
+
+// rerunFrom is [order.rerun] for what [order.choosePoint] returns.
+func (o *order) rerunFrom(root reprise.InstanceID, named []point, id reprise.InstanceID, g *history.Guard, r Repair, e *evidence) error {
 	before, err := o.client.Status(o.ctx, root)
 	if err != nil {
 		return err
@@ -191,6 +197,7 @@ func (o *order) rerun(root reprise.InstanceID, r Repair, e *evidence) error {
 	}
 	e.stopped = o.stoppedAt(root, sent)
 	o.ledger.beginLife(e.life()+1, e.stopped)
+	o.wanted, o.notedEffects, o.notedPaths = named[0], len(e.writtenOff), len(e.redone)
 	o.noteRerun(named, opts.Guard, messages, e)
 	if o.tally[string(r.Do)]++; id == root && named[0].instance != root {
 		o.tally[namedInChild]++

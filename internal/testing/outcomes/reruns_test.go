@@ -132,3 +132,23 @@ func TestDropOfAnUnansweredUpdateLeavesAnEarlierOne(t *testing.T) {
 		}},
 	}})
 }
+
+// Both workers crash at the rewind, so the child has a turn before the rewind has come down to it. It then starts another
+// child, which needs a decision, or continues as new.
+func TestOperatorRewindsAChildThatCouldNotGoBack(t *testing.T) {
+	crashes := func(s Step) Step {
+		s.Fates = []Fate{{Do: Crash, At: Rewound}}
+		return s
+	}
+	for rewinds, next := range map[int]Step{2: block(Child, pay()), 1: step(Continue)} {
+		child := block(Child, crashes(pay()), crashes(step(Sleep)), next, pay())
+		p := rerunOf(Repair{Interrupt, 4}, block(Child, block(Child, child)), pay())
+		var got Tally
+		for try := 0; try < 10 && got[blockedParent] == 0; try++ { // now and then, the rewind is first
+			got = check(t, Case{With: features{Reruns, OwnNames, Workers}, Programs: []Program{p}}).Rewinds[0]
+		}
+		if got[blockedParent] != 1 || got[ranOn] != rewinds {
+			t.Errorf("before %v: got %v, want one blocked parent and %d rewinds", next.Do, got, rewinds)
+		}
+	}
+}
