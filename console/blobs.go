@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -24,16 +24,17 @@ const (
 	maxBlobLinks = 10
 )
 
-// Blobs returns the downloads for the blobs that the shown text of a payload names. A name must end a JSON string, or it
-// may have been cut off.
+// blobName finds a name that ends a JSON string. Any other one may have been cut off.
+var blobName = regexp.MustCompile(`(reprise-blob-([0-9a-f]{8})[0-9a-f]+-[0-9]+)"`)
+
+// Blobs returns the downloads for the blobs that the shown text of a payload names.
 func (v *visit) Blobs(shown string) (all []link) {
-	for at, id := range history.BlobsIn([]byte(shown)) {
-		name, _, whole := strings.Cut(shown[at:], `"`)
+	for _, match := range blobName.FindAllStringSubmatch(shown, -1) {
+		name, short := match[1], match[2]
 		_, size, err := history.ParseBlobName(name)
-		if !whole || err != nil {
+		if err != nil {
 			continue
 		}
-		short := strings.TrimPrefix(string(id), "reprise-blob-")[:8]
 		if l := (link{fmt.Sprintf("Download %s… (%s)", short, units.Size(uint64(size))), v.To("blob", "name", name)}); !slices.Contains(all, l) {
 			all = append(all, l)
 		}
