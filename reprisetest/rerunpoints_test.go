@@ -237,3 +237,18 @@ func TestRedoOfAStepFromBeforeThePointIsRefused(t *testing.T) {
 		d.after(5*time.Minute, "3", "")
 	})
 }
+
+// The plan of a refused point has no step to which it could compare the local activity that has failed.
+func TestAmbiguousPointBesideAFailedLocalActivityIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			_, declined := bureauPay.Call(o, "declined", reprise.Local())
+			if _, err := bureauAsk.Call(o, "a"); err != nil || declined == nil {
+				return "", err
+			}
+			return bureauAsk.Call(o, "b")
+		})
+		d.is(d.start(), "3", "declined ask(a) ask(b)")
+		d.plans("ask", "chosen[from] pay:stays-failed ask:result-kept ask:result-kept")
+	})
+}

@@ -52,7 +52,7 @@ func (w *Plan) settleLocals() {
 		inFailure := d.Row >= w.failedIn && d.Row <= last
 		if c := d.Local; c != nil && c.Last == d && !d.HasResult() {
 			before := wentOn && !w.wrapped[d]
-			if w.point == history.PointChosen {
+			if w.point == history.PointChosen && w.from != nil {
 				before = d.ID < w.from.ID
 			}
 			d.Settled = !w.followsPoint(d) && !d.backOff.atCut || inFailure && before

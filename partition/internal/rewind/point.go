@@ -21,7 +21,7 @@ type Way struct {
 	Uncancels bool
 
 	point history.PlanPoint
-	from  *Decision // nil: no step is the point
+	from  *Decision // nil: no step is the point, or the chosen one is refused
 	anew  bool      // the code asks for that step again, because it has not failed
 	// redone are the steps that run again although they have succeeded; see redo.go.
 	redone []step
