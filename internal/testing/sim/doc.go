@@ -29,6 +29,7 @@
 //   - no window of a limiter has too many permits, no attempt begins without one, and none waits for ever (G37)
 //   - after retractions, all readers of a stream have what was published and what successful attempts wrote (G39)
 //   - large values are read back byte for byte, and no node misses one, also after a crash before its entry (G57)
+//   - a blob can be read while a run names it, although the collector deletes others (G58)
 //   - a scheduled time runs once, or is skipped if its schedule may do that (G20)
 //
 // [RunCrowded] checks that nothing starves in a cluster with more work than places (G14).

@@ -286,6 +286,7 @@ func (l *ledger) code(node peer.NodeID) *reprise.Registry {
 	reprise.Bind(r, reach, runReach)
 	reprise.Bind(r, collect, runCollect)
 	bindBank(r)
+	bindBlobs(r)
 	bindDocuments(r)
 	bindSenders(r)
 	bindQueues(r)

@@ -38,6 +38,8 @@ func TestPlantedBugs(t *testing.T) {
 		{"skipped fsync", func() Bug { return Bug{Disk: func(fs vfs.FS) vfs.FS { return lazyDisk{fs} }} }},
 		{"a value is acknowledged before its fsync", func() Bug { return Bug{Disk: func(fs vfs.FS) vfs.FS { return lazyValues{fs} }} }},
 		{"a value is collected while the log needs it", func() Bug { return Bug{Replica: raftlog.Faults{SweepLoggedValues: true}} }},
+		{"a blob is collected before its attempt has ended", func() Bug { return changingWrites(withEndedWriter) }},
+		{"a blob is collected while a run names it", func() Bug { return Bug{Leader: searchingOnePartition} }},
 		{"applied index outside the batch", func() Bug { return Bug{Crashed: keepApplied} }},
 		{"a replica from a backup that votes", func() Bug { return Bug{Backup: true, Replica: raftlog.Faults{TrustOldDisks: true}} }},
 		{"messages recorded as received before they are stored", func() Bug { return Bug{Leader: (&hastyLanes{sent: map[lane]uint64{}}).plant} }},

@@ -39,6 +39,7 @@ type backup struct {
 	least  map[int]int64 // acknowledged additions to counters, by client
 
 	published []publishing
+	delivered []api.InstanceRef
 	senders   []api.InstanceRef
 	schedules int // how many of the workload's schedules are older than the backup
 }
@@ -69,7 +70,7 @@ func (l *workload) known() *backup {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := &backup{banked: slices.Clone(l.banked), senders: slices.Clone(l.senders), schedules: len(l.schedules), least: map[int]int64{}}
-	b.published = slices.Clone(l.published)
+	b.published, b.delivered = slices.Clone(l.published), slices.Clone(l.delivered)
 	for _, a := range l.acked {
 		b.acked = append(b.acked, &acked{ref: a.ref, execution: a.execution, plan: a.plan})
 	}
@@ -204,7 +205,7 @@ func (b *backup) checkRestored(o Options, book *ledger, old *workload) []string 
 	if err := world.strikeWithoutRest(ctx); err != nil {
 		return []string{"G16: " + err.Error()}
 	}
-	l.acked, l.banked, l.senders, l.published = b.acked, b.banked, b.senders, b.published
+	l.acked, l.banked, l.senders, l.published, l.delivered = b.acked, b.banked, b.senders, b.published, b.delivered
 	for i, s := range old.schedules {
 		// The timesheet has the runs of both clusters. Only an entity knows which times have run in this one.
 		l.schedules = append(l.schedules, &scheduled{spec: s.spec, acked: s.acked && i < b.schedules, unsure: s.spec.Target.Entity == ""})
@@ -224,7 +225,7 @@ func (b *backup) checkRestored(o Options, book *ledger, old *workload) []string 
 	l.banked = append(l.banked, banking{audit, 0})
 	for _, check := range []func(){
 		func() { l.checkSchedules(book.timesheet) }, l.checkBank, l.checkQueues, l.checkLimiters, l.checkStreams,
-		func() { l.checkHistories(book) }, l.checkDocuments, l.checkLists, l.checkLanes, l.checkReplicas, l.checkValueFiles,
+		func() { l.checkHistories(book) }, l.checkDocuments, l.checkBlobs, l.checkLists, l.checkLanes, l.checkReplicas, l.checkValueFiles,
 	} {
 		if !l.enough() {
 			check()

@@ -272,6 +272,7 @@ func Run(o Options) Report {
 	}
 	clients.Go(func() { load.client(870, o.Seed).tuneLimiter(ctx) })
 	clients.Go(func() { load.client(875, o.Seed).publishDocuments(ctx) })
+	clients.Go(func() { load.client(876, o.Seed).deliverBlobs(ctx) })
 	for i := range o.Chatters {
 		clients.Go(func() { load.client(880+i, o.Seed).startChats(ctx) })
 	}
@@ -324,6 +325,7 @@ func Run(o Options) Report {
 		{"limiters", load.checkLimiters},
 		{"collections", load.checkCollections},
 		{"documents", load.checkDocuments},
+		{"blobs", load.checkBlobs},
 		{"senders", load.checkSenders},
 		{"bank", load.checkBank},
 		{"journals", load.checkJournals},

@@ -66,6 +66,7 @@ type workload struct {
 	counted   map[int]*counting // by client
 	canceled  []cancelling
 	parcels   []api.InstanceRef
+	delivered []api.InstanceRef
 	books     []bookkeeping
 	stocks    []*stock
 	repaired  []repairing
