@@ -152,3 +152,14 @@ func TestOperatorRewindsAChildThatCouldNotGoBack(t *testing.T) {
 		}
 	}
 }
+
+// The rewind comes in the back-off of a local activity that has begun just before the named step. It runs again, or the
+// operator lets it keep its error. In both cases, its retries must end.
+func TestRerunInTheBackOffOfALocalActivity(t *testing.T) {
+	p := rerunOf(Repair{Interrupt, 4}, block(Parallel, block(Sequence, pay(Local, BrokenOff)), step(Peek)), pay(Slow))
+	for choice, with := range map[string]features{"run-again": {Reruns, OwnNames, ReadsCode}, "keep-failure": {Reruns, OwnNames}} {
+		if got := check(t, Case{With: with, Programs: []Program{p}}).Rewinds[0]; got[ranOn] != 1 || got[choice] != 1 {
+			t.Errorf("got %v, want a rewind with %s", got, choice)
+		}
+	}
+}

@@ -50,7 +50,7 @@ func (w *Plan) settleLocals() {
 	}
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
 		inFailure := d.Row >= w.failedIn && d.Row <= last
-		if c := d.Local; c != nil && c.Last == d && !d.HasResult() {
+		if c := d.Local; c != nil && c.Last == d && !d.HasResult() && !w.losesRetry(d) {
 			before := wentOn && !w.wrapped[d]
 			if w.point == history.PointChosen && w.from != nil {
 				before = d.ID < w.from.ID
@@ -59,4 +59,10 @@ func (w *Plan) settleLocals() {
 		}
 		wentOn = wentOn || inFailure && d.Undo == nil && d.HasResult()
 	}
+}
+
+// losesRetry reports whether the history loses an attempt after which the default retries were to go on. That call has not
+// failed, but was ended from outside. These retries have no end, so it would get a kept failure for ever.
+func (w *Plan) losesRetry(d *Decision) bool {
+	return d.Row >= w.Cut && d.backOff.unfired && d.failure().IsTrouble()
 }
