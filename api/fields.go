@@ -89,8 +89,8 @@ func checkField(d *json.Decoder, object reflect.Type, name string) error {
 // jsonFields returns the types of a struct's fields, by their names in JSON.
 func jsonFields(t reflect.Type) map[string]reflect.Type {
 	fields := map[string]reflect.Type{}
-	if t == reflect.TypeFor[schedule.Target]() { // its own JSON form has these three for one field
-		fields["input"], fields["inputBytes"], fields["blobs"] = reflect.TypeFor[Value](), reflect.TypeFor[[]byte](), reflect.TypeFor[string]()
+	if t == reflect.TypeFor[schedule.Target]() { // its own JSON form has these two for one field
+		fields["input"], fields["inputBytes"] = reflect.TypeFor[Value](), reflect.TypeFor[[]byte]()
 	}
 	for f := range t.Fields() {
 		switch name, _, _ := strings.Cut(f.Tag.Get("json"), ","); {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"io"
 
 	reprise "github.com/reprise-run/reprise"
@@ -18,6 +19,9 @@ func (c *Client) WriteBlob(ctx context.Context, r io.Reader) (reprise.Blob, erro
 
 // OpenBlob returns the content of a blob. Close it after use. ctx bounds all reads. Error: [reprise.ErrNoBlob].
 func (c *Client) OpenBlob(ctx context.Context, b reprise.Blob) (io.ReadSeekCloser, error) {
+	if c.noPayloads {
+		return nil, fmt.Errorf("%w: a client without payloads cannot open a blob", ErrInvalid)
+	}
 	return b.Open(blobs.With(ctx, blobStore{client: c, forWork: c.borrowed}))
 }
 

@@ -168,7 +168,7 @@ func TestEncryptedValuesKeepTheirBlobs(t *testing.T) {
 
 type hidingCodec struct{ reprise.Codec }
 
-func TestWhoCannotWriteBlobs(t *testing.T) {
+func TestWhoCannotUseBlobs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		quick, run := reprise.NewActivity[string, reprise.Blob]("quick", reprise.Local()), reprise.NewOrchestrator[string, reprise.Blob]("run")
 		r := reprise.NewRegistry()
@@ -180,7 +180,10 @@ func TestWhoCannotWriteBlobs(t *testing.T) {
 		_, local := client.Execute(ctx, c, run, "x")
 		_, custom := c.UsingCodec(hidingCodec{reprise.JSON}).WriteBlob(ctx, strings.NewReader("x"))
 		_, outside := reprise.WriteBlob(ctx, strings.NewReader("x"))
-		for want, err := range map[string]error{"a local activity cannot": local, "need the codec JSON": custom, "not that of an activity": outside} {
+		_, blind := c.WithoutPayloads().OpenBlob(ctx, writeBlob(t, c, []byte("x")))
+		for want, err := range map[string]error{
+			"a local activity cannot": local, "need the codec JSON": custom, "not that of an activity": outside, "without payloads": blind,
+		} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v; want %q", err, want)
 			}

@@ -26,7 +26,6 @@ type targetJSON struct {
 	plainTarget
 	Input      json.RawMessage `json:"input,omitempty"`
 	InputBytes []byte          `json:"inputBytes,omitempty"` // the exact input, if Input does not have it
-	Blobs      string          `json:"blobs,omitempty"`      // that InputBytes names; they are kept only while their IDs are readable
 }
 
 // plainTarget is a Target without its methods.
@@ -40,7 +39,7 @@ func (t Target) MarshalJSON() ([]byte, error) {
 		out.Input = encoded
 	}
 	if !bytes.Equal(out.Input, t.Input) {
-		out.InputBytes, out.Blobs = t.Input, string(history.BlobList(t.Input))
+		out.InputBytes = t.Input
 	}
 	return json.Marshal(out)
 }

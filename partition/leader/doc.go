@@ -56,6 +56,7 @@
 //   - Owning a limiter: limiters.go, limitergrants.go, limiterturns.go, limiterstandby.go, limitersweep.go,
 //     limiterrequests.go
 //   - Streams: streampublish.go, streamwrites.go, tokenwrites.go, streamreads.go, streamtails.go
+//   - Blobs: blobs.go
 //   - Overload: admission.go, overload.go, strain.go, backpressure.go, overrun.go, fullentities.go, space.go
 //   - Deletion: purge.go, purger.go, sweeper.go, retention.go, schedules.go, archives.go, expiry.go, emptyhub.go,
 //     hubdeletion.go, bulkpurges.go
