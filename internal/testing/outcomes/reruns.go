@@ -54,6 +54,9 @@ func (o *order) readPoints(id reprise.InstanceID, parent reprise.InstanceID) (al
 		for _, r := range receiptInResult.FindAll(history.PayloadOf(e.Body), -1) {
 			p.result = append(p.result, receipt(r))
 		}
+		if p.path == "" && len(p.result) > 0 {
+			p.path, _, _ = strings.Cut(string(p.result[0]), "#")
+		}
 	}
 	for e, err := range o.client.History(o.ctx, id, "") {
 		note, problem := e.Note()
@@ -84,8 +87,15 @@ func (o *order) readPoints(id reprise.InstanceID, parent reprise.InstanceID) (al
 			}
 			continue
 		}
-		if m := pathInInput.FindSubmatch(input); byTry[first] == nil && m != nil && note.Undo == nil && intent.Name != apologize.Name() && intent.Name != refund.Name() {
-			byTry[first] = &point{stepOfRun: stepOfRun{id, string(m[1])}, name: intent.Name, number: e.ID}
+		path, m := "", pathInInput.FindSubmatch(input)
+		if m != nil {
+			path = string(m[1])
+		} else if named, ok := pathOf(o.name, intent.Name); ok {
+			path = named
+		}
+		hashed := note.Local != nil && note.Local.Digest != "" // then only its name or its result tells the path
+		if byTry[first] == nil && (m != nil || hashed) && note.Undo == nil && intent.Name != apologize.Name() && intent.Name != refund.Name() {
+			byTry[first] = &point{stepOfRun: stepOfRun{id, path}, name: intent.Name, number: e.ID}
 			if own = append(own, byTry[first]); e.Body.Kind() == history.KindSubOrchestrationInstanceCreated {
 				byTry[first].child = intent.Target
 			}

@@ -163,3 +163,11 @@ func TestRerunInTheBackOffOfALocalActivity(t *testing.T) {
 		}
 	}
 }
+
+// The history has only a hash of the input of the last step. The operator must still know that this one is named.
+func TestOperatorSeesALocalStepWithALargeInput(t *testing.T) {
+	p := rerunOf(Repair{Do: RerunLast}, pay(), pay(Local))
+	if got := check(t, Case{With: features{Reruns, Attachments}, Programs: []Program{p}}).Rewinds[0]; got[ranOn] != 1 || got[namedResult] != 1 {
+		t.Errorf("got %v", got)
+	}
+}
