@@ -82,7 +82,7 @@ func (kp *KeptSteps) keptLocal(task *LocalTask, run *history.LocalTaskRun) bool 
 			kp.x.fail(cmp.Or(err, ErrMalformed))
 			kp.x.blockForever()
 		}
-		task.keyRead = events[0].KeyWasRead()
+		task.keyRead, task.unseen = events[0].KeyWasRead(), kp.x.noteOf(events[0]).Unseen
 		run.Result, call.settled = history.PayloadOf(events[0].Body), history.FailureIn(events[0].Body)
 	} else if call.settled == nil {
 		return false

@@ -57,6 +57,7 @@ type LocalTask struct {
 
 	call         localCall
 	keyRead      bool // in the present attempt
+	unseen       bool // that attempt gets an outcome with [history.Note].Unseen
 	checked      bool // its input was compared with the history
 	commitsFirst bool // each attempt waits for a commit
 }
@@ -130,11 +131,12 @@ func (lo *Locals) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
 	lo.x.inputs.checkNewStep(task.First)
 	task.NoteRepeat = func() { task.Repeated = true }
 	task.keyRead, task.NoteKeyRead = false, func() { task.keyRead = true }
+	task.unseen = false
 	kept := lo.x.kept.keptLocal(task, run)
 	if !kept && (lo.needsApproval(task) || !lo.tryLocal(*task, run)) {
 		return false
 	}
-	lo.x.kept.decisions.again = kept && lo.x.kept.decisions.hasItems
+	lo.x.kept.decisions.again = kept && lo.x.kept.decisions.hasItems && !task.unseen
 	return true
 }
 

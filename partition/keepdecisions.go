@@ -167,8 +167,8 @@ func (w *rewinding) keptLocal(c *rewind.LocalCall) (prefix []byte, k kept) {
 	}
 	if c.Last.HasResult() || c.Last.Settled {
 		outcome := history.Event{ID: c.Last.ID, Time: c.Last.Time, Body: c.Last.Body}
-		if c.Last.KeyWasRead() {
-			outcome.Extra = history.Note{KeyRead: true}.Extra()
+		if note := (history.Note{KeyRead: c.Last.KeyWasRead(), Unseen: w.hasItems && !w.FailuresOnly && w.Past.StoppedBehind(c.Last)}); note.KeyRead || note.Unseen {
+			outcome.Extra = note.Extra()
 		}
 		k.Outcome = history.EncodeEvents([]history.Event{outcome})
 	}

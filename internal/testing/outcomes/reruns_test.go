@@ -171,3 +171,14 @@ func TestOperatorSeesALocalStepWithALargeInput(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+// The run parks just behind the new result of the local step, so its code gets that only after the second rewind. It then
+// publishes an item that equals one for the first result.
+func TestItemOfALocalResultThatTheCodeHasNotGot(t *testing.T) {
+	p := Program{Then: []Repair{{Do: Rerun}, {Do: Interrupt}}, Steps: []Step{
+		step(Charge), step(Charge, Local), step(Update), {Do: Charge, Fates: []Fate{{Do: Cancel, At: Acted}}}, step(Charge),
+	}}
+	if got := check(t, Case{With: features{Reruns, ReadsCode}, Programs: []Program{p}}).Rewinds[0]; got[namedResult] != 2 {
+		t.Errorf("got %v, want two rewinds", got)
+	}
+}

@@ -38,6 +38,32 @@ func (p *Past) addLocal(d *Decision, note *history.LocalNote) {
 	}
 }
 
+// StoppedBehind reports whether the code has not got the new outcome of an attempt: it has paused just behind it, and
+// has not gone on.
+func (p *Past) StoppedBehind(attempt *Decision) bool {
+	pause := p.Rows[attempt.Row][len(p.Rows[attempt.Row])-1]
+	if !p.savesLocalIn(attempt.Row) || pause.ID != attempt.ID+1 || slices.ContainsFunc(p.Rows[attempt.Row+1:], runsCode) {
+		return false
+	}
+	note, err := pause.Note()
+	return err != nil || !note.Again // if in doubt, readers get an item twice
+}
+
+// runsCode reports whether paused code goes on in an episode. It does not in one that only suspends, resumes or terminates it.
+func runsCode(episode []history.Event) bool {
+	steers := false
+	for _, e := range episode {
+		switch e.Body.Kind() {
+		case history.KindExecutionSuspended, history.KindExecutionResumed, history.KindExecutionTerminated:
+			steers = true
+		case history.KindOrchestratorStarted, history.KindExecutionCompleted:
+		default:
+			return true
+		}
+	}
+	return !steers
+}
+
 // settleLocals marks the failed calls without which the code went on. Within the episode of the failure, the cut
 // cannot tell them from the others; see [Past.wayToFailure].
 func (w *Plan) settleLocals() {
