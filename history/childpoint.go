@@ -11,6 +11,9 @@ type ChildPoint struct {
 	Own Guard
 	// Below are the points of its own children, in the order of their starts.
 	Below []ChildPoint `msgpack:",omitempty"`
+	// Followed is set if a run above it has gone on with its result. That may have replaced or refunded its steps. The plan
+	// of its parent sets this.
+	Followed bool `msgpack:",omitempty"`
 }
 
 // Guard returns that of the child, which also gets the decisions with names from above.
@@ -21,7 +24,7 @@ func (p *ChildPoint) Guard(above *Guard) *Guard {
 }
 
 func (p *ChildPoint) fields(c *pack.Codec) {
-	c.Array(4)
+	c.Array(pack.Count(4, p.Followed), 4, 5)
 	pack.Text(c, &p.Instance)
 	pack.Text(c, &p.Execution)
 	own := &p.Own
@@ -29,4 +32,5 @@ func (p *ChildPoint) fields(c *pack.Codec) {
 		p.Own = *own
 	}
 	list(c, &p.Below)
+	c.Bool(&p.Followed)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -17,15 +18,15 @@ func childPointKey(a Address, child history.InstanceID) []byte {
 
 // childPoints returns the points of the children that the rewind wants again.
 func (w *rewinding) childPoints() map[history.InstanceID]*history.ChildPoint {
-	wanted, points := make(map[history.InstanceID]bool), make(map[history.InstanceID]*history.ChildPoint)
+	wanted, points := make(map[history.InstanceID]*rewind.Decision), make(map[history.InstanceID]*history.ChildPoint)
 	for _, d := range w.Past.Decisions {
-		if b, ok := d.Body.(*history.SubOrchestrationInstanceCreated); ok && d.Reopened {
-			wanted[b.Instance] = !d.Void && w.RunsAgain(d)
+		if b, ok := d.Body.(*history.SubOrchestrationInstanceCreated); ok && d.Reopened && !d.Void && w.RunsAgain(d) {
+			wanted[b.Instance] = d
 		}
 	}
-	for i, p := range w.Below {
-		if wanted[p.Instance] {
-			points[p.Instance] = &w.Below[i]
+	for _, p := range w.Below {
+		if d := wanted[p.Instance]; d != nil {
+			p.Followed, points[p.Instance] = d.Followed, &p
 		}
 	}
 	return points
@@ -38,7 +39,7 @@ func (w *rewinding) keepChildPoints(inline int) error {
 		if points[p.Instance] == nil {
 			continue
 		}
-		e := history.Event{ID: history.NoID, Body: &history.ExecutionRewound{Execution: p.Execution}, Extra: history.Note{Point: &p}.Extra()}
+		e := history.Event{ID: history.NoID, Body: &history.ExecutionRewound{Execution: p.Execution}, Extra: history.Note{Point: points[p.Instance]}.Extra()}
 		if err := keep(w, w.r, childPointKey(w.a, p.Instance), kept{Outcome: history.EncodeEvents([]history.Event{e})}, inline); err != nil {
 			return err
 		}

@@ -39,6 +39,8 @@ type RewindOptions struct {
 	Below []history.ChildPoint
 	Job   history.InstanceID
 	Point string
+	// Followed is that of its own [history.ChildPoint].
+	Followed bool
 	// Search asks a forecast for all children.
 	Search bool
 	// WithParent is set if its parent wants the instance again. It then forgets a cancellation.

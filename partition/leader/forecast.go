@@ -128,6 +128,7 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 		defer counted.give()
 		found := findingsAbout(req.Found, rec)
 		o := partition.RewindOptions{Undone: req.Undone, Guard: req.Guard, Below: found.Below, WithParent: child != nil}
+		o.Followed = child != nil && child.Point != nil && child.Point.Followed
 		o.BelowRerunLevel = rd.cfg.formatLevel() < history.RerunLevel
 		o.Search = req.Search && !o.BelowRerunLevel
 		if anew {

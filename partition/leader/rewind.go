@@ -182,7 +182,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	} else if p != nil || api.RewoundWithParent(in.record.Status) {
 		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone, Guard: note.Guard, WithParent: true}
 		if p != nil {
-			o.Guard, o.Below = p.Guard(note.Guard), p.Below
+			o.Guard, o.Below, o.Followed = p.Guard(note.Guard), p.Below, p.Followed
 		}
 		if note.Asked {
 			o.Asked = rewound.Start

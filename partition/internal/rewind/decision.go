@@ -37,6 +37,7 @@ type Decision struct {
 	undoCall  int32               // tells the calls of functions with one name apart, which share an [Undo]
 	Void      bool                // nothing is kept of it; see voidUndone
 	Reopened  bool                // it has started a child that goes back, too; see below.go
+	Followed  bool                // see [history.ChildPoint]
 	Settled   bool                // the code gets its failure again; see keepSettled
 	timerName string              // see [history.Note]
 	refuses   bool                // likewise

@@ -12,6 +12,10 @@ import (
 
 // No history tells a fallback from any other step. So a step without a result is overtaken if a later one may have acted,
 // unless the code has declared the two independent. Only the operator can let an overtaken step run.
+//
+// A child that has completed may have caught a failure, and left the fallback or the refund to its parent. So if it goes
+// back, the later steps of the runs above it count, too. It cannot wait until these are claimed, because they need its
+// result. So its undone steps are overtaken as well.
 
 // followers counts steps by their items, so that one pass from the last step to the first finds all that are overtaken.
 type followers struct {
@@ -72,7 +76,7 @@ func (w *Plan) markOvertaken() {
 		tries[first] = append(tries[first], s)
 	}
 	var later followers
-	if slices.ContainsFunc(w.earlier, func(m *Mark) bool { return m.MustBeClaimed(w.Guard) && !m.isReply() }) {
+	if w.Followed || slices.ContainsFunc(w.earlier, func(m *Mark) bool { return m.MustBeClaimed(w.Guard) && !m.isReply() }) {
 		later.add(nil)
 	}
 	var together []*Decision // they run again, and have begun in one episode
@@ -89,7 +93,9 @@ func (w *Plan) markOvertaken() {
 			if s.kind() == history.StepWait || m.IsForgottenUndo() {
 				continue
 			}
-			m.overtaken = m.Again && !s.completed() && (acted || later.overtake(itemsOf(first))) // a later try has other keys
+			followed := acted || later.overtake(itemsOf(first)) // a later try has other keys
+			m.overtaken = m.Again && (followed && !s.completed() || w.Followed && m.Step.Before == history.WasUndone)
+			s.last().Followed = followed && s.completed() && s.last().Reopened
 			m.dormant = m.overtaken && !w.reruns(s)
 			gone := s.last().Void && m.Step.Before == history.WasUndone || w.Held[s.number()] && s.first().Row < w.Cut && s.last().Outcome == nil
 			acted = acted || s.mayHaveActed() && !gone && (!m.InForce || m.MustBeClaimed(w.Guard))

@@ -15,6 +15,8 @@ type Options struct {
 	Guard  *history.Guard // not nil
 	// Below are the points in its children; see below.go.
 	Below []history.ChildPoint
+	// Followed is that of its own [history.ChildPoint]. The steps above it then count as later steps.
+	Followed bool
 	// KeepsCancellation is set if only the permission to repeat steps lets the run forget that it was canceled.
 	KeepsCancellation bool
 	// FailuresOnly is set if the point must be a failure or an expired wait.

@@ -303,7 +303,7 @@ func (t *rewoundTree) addReopened(ctx context.Context, req api.ForecastRequest) 
 	p := req.Child.Point
 	req.Guard, req.Found = p.Guard(t.guard), &api.RewindFindings{Execution: p.Execution, Below: p.Below}
 	f, known := t.pointed[p.Instance]
-	if !known {
+	if !known || p.Followed && !allCompleted(f.Rewind.Plan) { // the search could not know of the steps above it
 		f, err = t.from.Forecast(ctx, req)
 	}
 	if err != nil && !isGone(err) {
@@ -317,6 +317,10 @@ func (t *rewoundTree) addReopened(ctx context.Context, req api.ForecastRequest) 
 		t.reopened++
 	}
 	return t.addFailedChild(ctx, req, f)
+}
+
+func allCompleted(p *history.Plan) bool {
+	return p != nil && p.MoreSteps == 0 && !slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Before != history.WasCompleted })
 }
 
 // isGone reports whether the error of a forecast says that no child has the ID.
