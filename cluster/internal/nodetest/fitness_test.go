@@ -124,10 +124,11 @@ func testSlowDiskLeadsNothing(t *testing.T, fsync time.Duration) {
 		w.ready()
 		w.eventually(w.nodes["b"], "leaders are spread", spreadAsPreferred)
 		// Pebble holds a mutex while it begins a new WAL, so a slow fsync at that moment would stop the bubble's time.
-		// Its first WALs are short. These inputs fill them, and leave one with room for the rest of the test.
-		for i := range 32 {
+		// Its first WALs are short. These inputs fill them, and leave one with room for the rest of the test. Each is too
+		// short for a file of values.
+		for i := range 128 {
 			filler := startOf("chain", fmt.Sprint("filler", i), 0)
-			filler.Input = append(filler.Input, strings.Repeat(" ", 64<<10)...)
+			filler.Input = append(filler.Input, strings.Repeat(" ", 16<<10)...)
 			w.run(w.nodes["b"], w.nodes["c"], filler)
 		}
 		for _, d := range disks {
