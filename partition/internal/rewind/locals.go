@@ -87,8 +87,6 @@ func (w *Plan) settleLocals() {
 	}
 }
 
-// losesRetry reports whether the history loses an attempt after which the default retries were to go on. That call has not
-// failed, but was ended from outside. These retries have no end, so it would get a kept failure for ever.
-func (w *Plan) losesRetry(d *Decision) bool {
-	return d.Row >= w.Cut && d.backOff.unfired && d.failure().IsTrouble()
-}
+// losesRetry reports whether the history loses an attempt after which retries may have been due. Such a call has not
+// failed, but was ended from outside. If its retries have no end, it would get a kept failure for ever.
+func (w *Plan) losesRetry(d *Decision) bool { return d.Row >= w.Cut && d.backOff.unfired }

@@ -1,0 +1,62 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+)
+
+// A local activity waits for its retry, and has begun just before the named step. It has not failed yet, so its retries
+// must not get the old error without running.
+func TestRerunInTheBackOffOfALocalActivityWithItsOwnRetries(t *testing.T) {
+	for name, retries := range map[string]reprise.Retries{
+		"Retry":        reprise.Retry(3, 90*time.Second),
+		"RetryForever": reprise.RetryForever(90 * time.Second),
+		"RetryWith":    reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return 90 * time.Second, true }),
+	} {
+		for choice, want := range map[string][2]string{"run-again": {"Running", "declined ask(q)"}, "keep-failure": {"Failed", "ask(q)"}} {
+			t.Run(name+"/"+choice, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+						payment := bureauPay.Start(o, "declined", reprise.Local(), retries)
+						if _, err := bureauAsk.Call(o, "q"); err != nil {
+							return "", err
+						}
+						return payment.Await(o)
+					})
+					d.is(d.start(), "Running", "declined ask(q)")
+					if err := d.rewind("ask"); !errors.Is(err, client.ErrRefused) {
+						t.Fatalf("got %v, want a refusal", err)
+					}
+					d.is(d.rewind("ask "+choice+" pay"), want[0], want[1])
+				})
+			})
+		}
+	}
+}
+
+// All tries of an activity get the failure that it keeps, so a handler that never gives up must not be asked for ever.
+func TestKeptFailureEndsTheRetriesOfAHandler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			payment := bureauPay.Start(o, "declined", reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return 90 * time.Second, true }))
+			if err := o.Sleep(time.Second); err != nil {
+				return "", err
+			}
+			if _, err := bureauAsk.Call(o, "q"); err != nil {
+				return "", err
+			}
+			return payment.Await(o)
+		})
+		d.is(d.start(), "Running", "declined ask(q)")
+		succeeds(t, d.rewind("pay keep-failure pay"))
+		time.Sleep(time.Minute) // simulated; the try that was open gets its own failure, and waits once more
+		d.is(nil, "Failed", "")
+	})
+}
