@@ -26,6 +26,14 @@ func (g *guarded) withdraw(h heldStep, answer *history.Failure) error {
 	return keep(g, g.r, heldKey(g.a, unsentGroup, h.id), k, rows.UnsplitBytes)
 }
 
+// stayUnsent writes the row anew when such a step gets the failure that a rewind has kept. m may be nil.
+func stayUnsent(s Store, a Address, r *Record, m *rewind.Mark, id int32) error {
+	if m == nil || !m.Unsent {
+		return nil
+	}
+	return keep(s, r, heldKey(a, unsentGroup, id), kept{}, rows.UnsplitBytes)
+}
+
 // addUnsent marks the decisions of these steps, and gives them the answers that the history lacks.
 func (w *rewinding) addUnsent(s Reader) (err error) {
 	w.unsent, err = readKeptByID(s, w.r, rows.KeptPrefix(w.a, unsentGroup))

@@ -194,7 +194,7 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 	}
 	if len(fx.again.Outcome) > 0 {
 		r.guard.noteOldAnswer(e)
-		return true, returnOutcome(fx.again, e.ID, "", fx)
+		return true, cmp.Or(stayUnsent(s, a, r, fx.again.Mark, e.ID), returnOutcome(fx.again, e.ID, "", fx))
 	}
 	intent, _ := history.IntentOf(e.Body)
 	return onlySends(intent) && !fx.again.Mark.IsRedone(), nil // the receiver has it

@@ -3,11 +3,14 @@
 package reprisetest_test
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 // The new answer changes the input of a step, which is held back. The code cancels it, and the run is terminated. A further
@@ -41,4 +44,49 @@ func TestHeldStepThatWasCanceledStaysNew(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The code hedges a new step while that is held back, and the operator lets it fail. It keeps that failure through a
+// further rewind. After a third one it is still new, so --run-again must not let it pass the payment that is in force.
+func TestNewStepThatKeptItsFailureStaysNew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			answer, err := bureauAsk.Call(o, "q")
+			if err != nil {
+				return "", err
+			}
+			slow := bureauSend.Start(o, "slow")
+			if answer == "1" {
+				_, err := slow.Await(o)
+				paid, payErr := bureauPay.Call(o, answer)
+				return paid, errors.Join(err, payErr)
+			}
+			payment := bureauPay.Start(o, answer)
+			if _, err := bureauApprove.Await(o); err != nil {
+				return "", err
+			}
+			if _, err := reprise.Race(o, payment, bureauAsk.Start(o, "hedge")); err != nil {
+				return "", err
+			}
+			_, err = slow.Await(o)
+			return "", errors.Join(err, o.Sleep(time.Hour))
+		})
+		terminate := func() error { return d.Client().Terminate(t.Context(), "order", nil) }
+		again := func(words string) error {
+			return d.Client().RewindWith(t.Context(), "order", client.RewindOptions{Undone: history.Undone("").AllowRepeats(), Guard: backTo(words)})
+		}
+		d.is(d.start(), "Running", "ask(q) send(slow)")
+		time.Sleep(5 * time.Minute) // simulated
+		d.is(nil, "3", "pay(1)")
+		d.is(d.rewind("ask redo send run-again send"), "Running", "ask(q) send(slow)")
+		d.is(client.Raise(t.Context(), d.Client(), "order", bureauApprove, "ok"), "Running", "")
+		time.Sleep(5 * time.Minute) // simulated
+		d.is(nil, "parked", "")
+		d.is(d.rewind(" keep-failure pay"), "Running", "")
+		d.is(terminate(), "Terminated", "")
+		d.is(again("send redo send run-again send keep-failure pay deliver approve"), "Running", "send(slow)")
+		time.Sleep(5 * time.Minute) // simulated
+		d.is(terminate(), "Terminated", "")
+		d.is(again("pay run-again pay"), "parked", "")
+	})
 }

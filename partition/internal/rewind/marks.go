@@ -27,6 +27,8 @@ type Mark struct {
 	// dormant is set if such a step has failed before the cut. The history does not say whether a timer is its back-off,
 	// so the code may ask for it at any time, or never; see [Mark.Reopen].
 	dormant bool
+	// Unsent is set if it stays failed, and has never begun; see [Decision.MarkUnsent].
+	Unsent bool
 }
 
 // never is beyond the numbers of all steps.
@@ -35,7 +37,7 @@ const never = math.MaxInt32
 // MarkField stores a mark that may be nil. Release 0.6 has stored from where on a step might be overtaken, and whether
 // one with its name might be.
 func MarkField(c *pack.Codec, v **Mark) {
-	rows.NestedField(c, *v != nil, 10, func() {
+	rows.NestedField(c, *v != nil, pack.Count(10, *v != nil && (*v).Unsent), func() {
 		m := rows.OrNew(v)
 		rows.ValueField(c, &m.Step)
 		c.Bool(&m.InForce)
@@ -53,7 +55,8 @@ func MarkField(c *pack.Codec, v **Mark) {
 		if c.Bool(&doubtful); c.W == nil {
 			m.overtaken, m.InForce = m.Again && (from != never || reordered || m.dormant), m.InForce || doubtful
 		}
-	})
+		c.Bool(&m.Unsent)
+	}, 10, 11)
 }
 
 // NewStep returns the mark of a step for which the code had not asked before the rewind.
@@ -138,7 +141,7 @@ func (w *Plan) markSteps() {
 	w.marks = make(map[*Decision]*Mark)
 	for _, s := range w.steps {
 		last := s.last()
-		m := &Mark{Step: new(s.describe()), rewind: w.identity(), after: never}
+		m := &Mark{Step: new(s.describe()), rewind: w.identity(), after: never, Unsent: last.unsent && last.Settled}
 		w.marks[s.first()] = m
 		u := undos[last.ID]
 		if u != nil && (last.Void || s.completed() || !w.reruns(s)) {
