@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"slices"
@@ -40,24 +41,10 @@ func (s *logStore) valuesOf(g GroupID, first, end uint64) (values []entryValue, 
 }
 
 // missingValues returns the files that are gone: those that the state or a later entry needs, and those with only garbage.
-func (l *groupLog) missingValues(state *pebble.DB, applied uint64) (lost, garbage []valuefiles.File, _ error) {
-	named, err := l.store.values.Missing(state, uint32(l.group))
-	if err != nil {
+// A damaged table of the state is no error: the read has noted it, and the replica must still open.
+func (l *groupLog) missingValues(state *pebble.DB, applied uint64) (lost, garbage []valuefiles.File, err error) {
+	if lost, garbage, err = l.missingOfState(state); err != nil && !pebble.IsCorruptionError(err) {
 		return nil, nil, err
-	}
-	for _, id := range named {
-		owners, err := valuefiles.Owners(state, id)
-		if err != nil {
-			return nil, nil, err
-		}
-		switch live, err := valuefiles.LiveBytes(state, owners); {
-		case err != nil:
-			return nil, nil, err
-		case live > 0:
-			lost = append(lost, id)
-		default:
-			garbage = append(garbage, id)
-		}
 	}
 	logged, err := l.store.valuesOf(l.group, applied+1, l.last+1)
 	for _, v := range logged {
@@ -66,6 +53,25 @@ func (l *groupLog) missingValues(state *pebble.DB, applied uint64) (lost, garbag
 		}
 	}
 	return lost, garbage, err
+}
+
+// missingOfState returns the missing files that owner rows name. After an error, it returns those that it has found.
+func (l *groupLog) missingOfState(state *pebble.DB) (lost, garbage []valuefiles.File, _ error) {
+	named, unread := l.store.values.Missing(state, uint32(l.group))
+	for _, id := range named {
+		owners, err := valuefiles.Owners(state, id)
+		var live int64
+		if err == nil {
+			live, err = valuefiles.LiveBytes(state, owners)
+		}
+		if live > 0 || err != nil {
+			lost = append(lost, id)
+		} else {
+			garbage = append(garbage, id)
+		}
+		unread = cmp.Or(unread, err)
+	}
+	return lost, garbage, unread
 }
 
 // replaceMissingValues creates empty files in the place of missing ones, for a replica that will run all the same. From then
