@@ -72,8 +72,8 @@ func (r *Record) Bases() int { return len(r.bases) }
 // PayloadBases are the bases of a record at one moment. Any goroutine may use them.
 type PayloadBases struct{ all []payloadBase }
 
-// PayloadBases returns the present bases.
-func (r *Record) PayloadBases() PayloadBases { return PayloadBases{r.bases} }
+// PayloadBases returns a copy of the present bases: even the encoding of a record writes to its own.
+func (r *Record) PayloadBases() PayloadBases { return PayloadBases{slices.Clone(r.bases)} }
 
 // HasLongPayload reports whether the payload of an event needs more than one piece, if it is stored whole.
 func HasLongPayload(e history.Event) bool {
