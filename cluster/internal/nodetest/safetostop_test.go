@@ -128,6 +128,7 @@ func TestSafeToStop(t *testing.T) {
 			}
 			return strings.Join(cost.Reasons(), "\n")
 		}
+		w.bind = bindSecretive
 		w.start("a", 3)
 		w.start("b", 3)
 		w.start("c", 3, "rare")
@@ -150,7 +151,7 @@ func TestSafeToStop(t *testing.T) {
 		// C gets what the others send, but only slowly.
 		w.network.SetLink("a", "c", peer.Fault{BytesPerSecond: 100_000})
 		w.network.SetLink("b", "c", peer.Fault{BytesPerSecond: 100_000})
-		w.launch(w.nodes["a"], startOf("nobody binds this", w.idLedBy("a", "large-"), strings.Repeat("x", 2_000_000)))
+		w.launch(w.nodes["a"], startOf("keep", w.idLedBy("a", "large-"), randomText(1, 2_000_000)))
 		if got := cost("a"); !strings.Contains(got, "c is behind") && !strings.Contains(got, "c does not follow") {
 			t.Errorf("a while c is behind: %q", got)
 		}

@@ -107,9 +107,15 @@ func TestWorkerLosesItems(t *testing.T) {
 				first.node = w.nodes["n1"]
 				first.finish(lost, "late")
 				second.finish(again, "right")
-				second.finish(again, "twice")
-				if got := lastNew(second.next()).GetTaskCompleted().GetResult().GetValue(); string(got) != "right" {
+				turn := second.next()
+				if got := lastNew(turn).GetTaskCompleted().GetResult().GetValue(); string(got) != "right" {
 					t.Errorf("the result is %q", got)
+				}
+				second.finish(again, "twice") // not earlier: it goes to the leader by another way, and could arrive first
+				second.decide(turn, taskAction(2, "slow", ""))
+				second.finish(second.next(), "next")
+				if events := second.next().GetOrchestratorRequest(); strings.Contains(events.String(), "twice") {
+					t.Errorf("the second answer is in %v", events)
 				}
 			})
 		})
