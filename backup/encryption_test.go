@@ -23,6 +23,7 @@ type keyPair struct{ public, private string }
 
 func newKeyPair(t *testing.T) keyPair {
 	t.Helper()
+	//lint:ignore SA1019 most users have keys of this kind
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

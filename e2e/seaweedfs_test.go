@@ -85,6 +85,7 @@ func TestSeaweedFS(t *testing.T) {
 	must(err)
 	storetest.Run(t, store)
 
+	//lint:ignore SA1019 most users have keys of this kind
 	key, err := age.GenerateX25519Identity()
 	must(err)
 	identity := filepath.Join(t.TempDir(), "backup.key")

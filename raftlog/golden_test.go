@@ -157,6 +157,7 @@ func forms() map[string]form {
 			block := [5]any{d.uint64(), d.uint32(), string(d.bytes(1 << 20)), string(d.bytes(1 << 20))}
 			return block, d.end()
 		}), [5]any{uint64(99), uint32(2), string(testKey(7, "k")), "v"}},
+		//lint:ignore SA1019 S2 is a part of the format
 		"snapshot-s2block": {seal(append(beginBlock(goldenFrame, 99, 2, 0), s2.Encode(nil, []byte("rows"))...)), framed(func(_ frame, d decoder) (any, error) {
 			stream, number := d.uint64(), d.uint32()
 			rows, err := decompress(nil, d.b)

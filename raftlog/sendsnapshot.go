@@ -245,6 +245,7 @@ func (s *snapshotSender) measure(key []byte) {
 
 // sendBlock sends a copy of rows. It waits for the throttle, and for room in the window.
 func (s *snapshotSender) sendBlock(ctx context.Context, rows []byte) error {
+	//lint:ignore SA1019 S2 is a part of the format
 	s.compressed = s2.Encode(s.compressed[:cap(s.compressed)], rows)
 	rows = s.compressed
 	body := seal(append(beginBlock(s.frame(s.target), s.offer.stream, s.blocks, len(rows)+32), rows...))

@@ -17,6 +17,7 @@ import (
 
 func TestArchiveNeedsKeysOrAChoice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		//lint:ignore SA1019 most users have keys of this kind
 		key, err := age.GenerateX25519Identity()
 		wantKinds(t, err, nil)
 		c := reprisetest.Start(t, reprise.NewRegistry()).Client()

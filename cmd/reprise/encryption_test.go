@@ -18,7 +18,9 @@ import (
 
 func TestEncryptionFlags(t *testing.T) {
 	serve(t)
+	//lint:ignore SA1019 most users have keys of this kind
 	key, err := age.GenerateX25519Identity()
+	//lint:ignore SA1019 most users have keys of this kind
 	other, otherErr := age.GenerateX25519Identity()
 	quantum, quantumErr := age.GenerateHybridIdentity()
 	if err := errors.Join(err, otherErr, quantumErr); err != nil {
@@ -106,6 +108,7 @@ func TestEmptyKeysAreRefused(t *testing.T) {
 
 func TestEncryptedBackupInAllPlaces(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))
+	//lint:ignore SA1019 most users have keys of this kind
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
@@ -128,6 +131,7 @@ func TestEncryptedBackupInAllPlaces(t *testing.T) {
 func TestArchiveNeedsAKeyOrPlain(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))
 	t.Setenv("REPRISE_PLAIN", "true") // for backups
+	//lint:ignore SA1019 most users have keys of this kind
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -58,6 +58,7 @@ func TestChartRuns(t *testing.T) {
 		t.Parallel()
 		k := newKubelet(t, programs)
 		k.addSecrets()
+		//lint:ignore SA1019 most users have keys of this kind
 		key, err := age.GenerateX25519Identity()
 		k.must(err)
 		k.secrets[secretKey{"backup-key", "identity"}] = key.String()

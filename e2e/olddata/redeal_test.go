@@ -27,6 +27,7 @@ func TestOtherPartitionsForEveryRelease(t *testing.T) {
 	dose.FullOnly(t, "it runs three clusters for each release")
 	all, err := releases.List()
 	check(t, err)
+	//lint:ignore SA1019 most users have keys of this kind
 	key, err := age.GenerateX25519Identity()
 	check(t, err)
 	for i, r := range all {

@@ -29,6 +29,7 @@ func ParseRecipients(names []string) (Recipients, error) {
 		if isPrivate(name) {
 			return Recipients{}, errors.New(`this is a private key, which belongs elsewhere; "age-keygen -y FILE" prints its public key`)
 		}
+		//lint:ignore SA1019 the X25519 keys that users have must keep working
 		keys, err := age.ParseRecipients(strings.NewReader(name))
 		if err != nil || len(keys) != 1 {
 			return Recipients{}, fmt.Errorf("key %d is not a public key of age: want age1…, whole and without a typing error, as age-keygen prints it", i+1)

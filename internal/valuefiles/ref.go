@@ -43,6 +43,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Compress returns the block of a value, which has no place yet. It uses the buffer if that has [MaxBlockBytes].
 func Compress(buffer, value []byte) Block {
+	//lint:ignore SA1019 S2 is a part of the format
 	data := s2.Encode(buffer, value)
 	return Block{Ref{Size: uint32(len(data)), Sum: crc32.Checksum(data, castagnoli)}, data}
 }

@@ -20,6 +20,7 @@ import (
 
 func TestEncryptedArchive(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
+		//lint:ignore SA1019 most users have keys of this kind
 		key, err := age.GenerateX25519Identity()
 		if err != nil {
 			t.Fatal(err)

@@ -70,6 +70,7 @@ func TestArchiveInStore(t *testing.T) {
 		_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
 		w.run(n, n, startOf("mirror", "large", noise))
 		w.run(n, n, startOf("chain", "small", 1))
+		//lint:ignore SA1019 most users have keys of this kind
 		key, err := age.GenerateX25519Identity()
 		must(err)
 		must(n.SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Second}, Archive: "own://box", EncryptTo: key.Recipient().String()}))

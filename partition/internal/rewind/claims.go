@@ -72,6 +72,7 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 func (c *Claims) setField(codec *pack.Codec, set *[]byte) {
 	stored := *set
 	if codec.R == nil && c.compresses && len(stored) > 256 {
+		//lint:ignore SA1019 S2 is a part of the format
 		stored = append([]byte{0}, s2.Encode(nil, stored)...)
 	}
 	if pack.Binary(codec, &stored); codec.R == nil {

@@ -22,6 +22,7 @@ const (
 func SetPacked(s Store, row, data []byte) {
 	if len(data) <= MaxPackedBytes {
 		var room [1 << 10]byte
+		//lint:ignore SA1019 S2 is a part of the format
 		if block := s2.Encode(room[:], data); len(block) < len(data) {
 			value := PieceValue(1, block)
 			value[1] = packedFlag
