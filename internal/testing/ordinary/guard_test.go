@@ -421,14 +421,21 @@ func TestAReplacedStepIsNotRetriedUnasked(t *testing.T) {
 		}
 		return o.WaitUntil(first.Done)
 	}, rewinds: []rewound{{"", "Completed", "pay:A"}}}.run)
-	t.Run("in a redo", rewindStory{code: func(w *outage, o *orch) (err error) {
+	inSaga := func(w *outage, o *orch) (err error) {
 		var saga reprise.Saga
 		defer saga.Compensate(o, &err)
 		if _, err := reprise.Step(o, &saga, w.steps["mail"], w.refund, "1").Await(o); err != nil {
 			return err
 		}
 		return replace(w, o)
-	}, rewinds: []rewound{{"undone=redo", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"}}}.run)
+	}
+	const redone = "mail:1 mail:1 pay:B refund:1 ship:1"
+	t.Run("in a redo", rewindStory{forms: parallelForms, code: inSaga, rewinds: []rewound{{"undone=redo", "Completed", redone}}}.run)
+	// A local activity in its back-off is still open, so it needs a decision.
+	t.Run("a local one in a redo", rewindStory{forms: []string{asLocal}, code: inSaga, rewinds: []rewound{
+		{"undone=redo", "refused: pay overtaken", "mail:1 pay:B refund:1"},
+		{"undone=redo keep-failure=pay", "Completed", redone},
+	}}.run)
 }
 
 func TestAKeptFailureIsNotRetried(t *testing.T) {
