@@ -114,7 +114,7 @@ func TestABlobLivesAsLongAsItsName(t *testing.T) {
 		upload, unused := writeBlob(t, c, file), writeBlob(t, c, []byte("unused"))
 		result, err := client.Execute(ctx, c, stampTwice, upload, client.WithID("a"))
 		mustSucceed(t, err)
-		time.Sleep(20 * time.Hour)
+		time.Sleep(20 * time.Hour) // less than the day for which an upload is kept
 		wantBlob(t, c, unused, []byte("unused"))
 		wantBlob(t, c, upload, file)
 
@@ -123,7 +123,7 @@ func TestABlobLivesAsLongAsItsName(t *testing.T) {
 		mustSucceed(t, err)
 		_, err = c.Purge(ctx, "a", client.WithChildren())
 		mustSucceed(t, err)
-		time.Sleep(72 * time.Hour)
+		time.Sleep(72 * time.Hour) // that day ends, and the collector runs
 		wantBlob(t, c, unused, nil)
 		wantBlob(t, c, upload, nil)
 		wantBlob(t, c, result, append(file, "!!"...))
@@ -152,7 +152,7 @@ func TestEncryptedValuesKeepTheirBlobs(t *testing.T) {
 		target, err := client.ScheduledStart(c, stampOnce, form)
 		mustSucceed(t, err)
 		mustSucceed(t, c.Schedules().Create(ctx, schedule.Spec{Name: "yearly", Cron: "0 0 1 12 *", Target: target}))
-		time.Sleep(72 * time.Hour)
+		time.Sleep(72 * time.Hour) // only the stored names keep the blobs then
 		wantBlob(t, c, result, []byte("secret!!"))
 		wantBlob(t, c, form, []byte("form"))
 

@@ -71,7 +71,7 @@ func TestOnlyAStalledUploadEnds(t *testing.T) {
 				defer to.Close()
 				for range 10 {
 					_, _ = io.WriteString(to, "x") // fails after a stall
-					time.Sleep(pause)
+					time.Sleep(pause)              // a slow sender
 				}
 			}()
 			answer, failed := c.Post(address, "", from)
@@ -83,7 +83,7 @@ func TestOnlyAStalledUploadEnds(t *testing.T) {
 				t.Errorf("with pauses of %v, the server has %v, and the client %v", pause, err, failed)
 			}
 			from.Close()
-			time.Sleep(10 * pause)
+			time.Sleep(10 * pause) // until the sender has ended
 		}
 	})
 }
@@ -104,7 +104,7 @@ func TestOnlyAStalledDownloadEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i := 0; i < 4 && err == nil; i++ {
-				time.Sleep(pause)
+				time.Sleep(pause) // a slow reader
 				_, err = io.CopyN(io.Discard, answer.Body, size/4)
 			}
 			answer.Body.Close()

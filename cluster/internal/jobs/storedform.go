@@ -45,7 +45,7 @@ type storedChange struct {
 	Undone    history.Undone `json:",omitempty"`
 	Guard     *history.Guard `json:",omitempty"`
 	Activity  string         `json:",omitempty"`
-	// Blobs are those that Data names. They are kept only while their IDs are readable.
+	// Blobs are those that Data names. The search would miss those that Data itself has in base64.
 	Blobs string `json:",omitempty"`
 }
 

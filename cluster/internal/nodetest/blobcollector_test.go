@@ -93,7 +93,7 @@ func TestAnAttemptKeepsTheBlobsOfItsProgress(t *testing.T) {
 	resuming := reprise.NewOrchestrator[reprise.None, reprise.Blob]("resuming")
 	inGallery(t, func(t *testing.T, g *gallery) {
 		ref := g.launch(g.nodes["a"], startOf("resuming", "r", nil))
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // until the second attempt has saved other progress
 		g.collect()
 		g.wantBlob(reprise.Blob(strings.Trim(string(g.end("a", ref).Output), `"`)), []byte("first half"))
 		g.wantPieces(1)
@@ -104,7 +104,7 @@ func TestAnAttemptKeepsTheBlobsOfItsProgress(t *testing.T) {
 				b, err := reprise.Progress[reprise.Blob](ctx)
 				if b != "" {
 					err = reprise.Heartbeat(ctx, 2)
-					time.Sleep(20 * time.Second)
+					time.Sleep(20 * time.Second) // the collector runs meanwhile
 					return b, err
 				}
 				_, inVain := reprise.WriteBlob(ctx, strings.NewReader("in vain"))
@@ -172,7 +172,7 @@ func TestLeadersChangeWhileBlobsAreCollected(t *testing.T) {
 			done := make(chan error)
 			a, ctx := g.nodes["a"], g.within(10*time.Minute)
 			go func() { _, err := a.CompactNode(ctx, "a"); done <- err }()
-			time.Sleep(time.Duration(10+20*step) * time.Millisecond)
+			time.Sleep(time.Duration(10+20*step) * time.Millisecond) // each kill comes later in the round
 			g.kill("b")
 			g.must(<-done)
 			g.wantBlob(kept, p.content())

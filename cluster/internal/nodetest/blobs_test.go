@@ -376,13 +376,13 @@ func TestBlobsCountTowardTheStoredBytes(t *testing.T) {
 	inGallery(t, func(t *testing.T, g *gallery) {
 		g.limitHub(history.HubLimits{StoredBytes: 2 * history.BlobPieceBytes})
 		g.developed("d", photo{Motif: "rock", Pieces: 3})
-		time.Sleep(2 * bytesFor)
+		time.Sleep(2 * bytesFor) // until the stored bytes are counted again
 		if _, err := g.c.WriteBlob(g.within(time.Minute), strings.NewReader("more")); !errors.Is(err, client.ErrLimited) {
 			t.Errorf("a blob above the limit: %v", err)
 		}
 		g.purge("d")
 		g.collect()
-		time.Sleep(2 * bytesFor)
+		time.Sleep(2 * bytesFor) // likewise
 		g.upload([]byte("more"))
 	})
 }
