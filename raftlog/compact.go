@@ -84,12 +84,10 @@ func (h *Host) Compact(ctx context.Context, through map[GroupID]uint64) error {
 		return err
 	}
 	defer h.compactions.Hurry()()
-	for _, db := range []*pebble.DB{h.log.db, h.state} {
-		if err := h.compactIntact(ctx, db); err != nil {
-			return err
-		}
+	if err := h.compactIntact(ctx, h.log.db, h.log.db.Flush); err != nil {
+		return err
 	}
-	return nil
+	return h.compactIntact(ctx, h.state, h.flusher.flush)
 }
 
 // hasApplied reports whether the replica has applied an entry of the log. One that never runs again counts, too.
@@ -145,10 +143,10 @@ func (h *Host) dropRecycled() error {
 }
 
 // compactStore writes all tables of a store again, and waits until the old ones are deleted.
-func compactStore(ctx context.Context, db *pebble.DB) error {
+func compactStore(ctx context.Context, db *pebble.DB, flush func() error) error {
 	first, last := groupStart(0), groupStart(^GroupID(0)-1) // no group has rows there
 	// Pebble only moves a table that overlaps no other. So this makes one that overlaps all.
-	err := errors.Join(db.Delete(first, pebble.NoSync), db.Delete(last, pebble.NoSync), db.Flush())
+	err := errors.Join(db.Delete(first, pebble.NoSync), db.Delete(last, pebble.NoSync), flush())
 	if err != nil {
 		return fmt.Errorf("compact a store: %w", err)
 	}

@@ -197,7 +197,7 @@ func (d *damagedFiles) preventStall() {
 
 // compactIntact compacts a store, until any compaction fails on a damaged file. It would wait for ever behind one
 // that Pebble repeats.
-func (h *Host) compactIntact(ctx context.Context, db *pebble.DB) (err error) {
+func (h *Host) compactIntact(ctx context.Context, db *pebble.DB, flush func() error) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	watched := make(chan struct{})
 	go func() {
@@ -206,7 +206,7 @@ func (h *Host) compactIntact(ctx context.Context, db *pebble.DB) (err error) {
 		for before := h.files.failures.Load(); h.files.failures.Load() == before && chans.Sleep(ctx, damagedWatchPause); {
 		}
 	}()
-	err = compactStore(ctx, db)
+	err = compactStore(ctx, db, flush)
 	cancel()
 	<-watched
 	if problem := h.FileProblem(); err != nil && problem != "" {

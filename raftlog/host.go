@@ -88,6 +88,7 @@ func newHost(cfg Config) *Host {
 	h.sweeper = valueSweeper{host: h, due: make(chan struct{}, 1), sweeping: make(chan struct{}, 1)}
 	h.open, h.closing = context.WithCancel(context.Background())
 	h.files, h.scrubber = newDamagedFiles(h), &scrubber{host: h, passing: make(chan struct{}, 1)}
+	h.flusher = newFlusher(h)
 	return h
 }
 

@@ -211,10 +211,7 @@ func (h *Host) ingest(g GroupID, files []string) error {
 		return fmt.Errorf("ingest: %w", err)
 	}
 	// The ingested files may still wait for writes in memory.
-	if err := h.state.Flush(); err != nil {
-		return fmt.Errorf("flush after ingest: %w", err)
-	}
-	return nil
+	return h.flusher.flush()
 }
 
 // writeIngested records on disk that the state may be ahead of the log up to an index. Without
