@@ -1,6 +1,7 @@
 package steady
 
 import (
+	"bytes"
 	"math"
 	"strconv"
 	"time"
@@ -27,10 +28,7 @@ const (
 // Next returns the first value at or behind start. It is empty if there is none.
 func Next(text []byte, start int) Value {
 	const id, firstDash = "????????-????-8???-????-????????????", 8
-	for at := start; at < len(text); at++ {
-		if text[at]-'0' > 9 && text[at] != '-' {
-			continue
-		}
+	for at := skipPlain(text, start); at < len(text); at = skipPlain(text, at+1) {
 		if from := at - firstDash; text[at] == '-' && from >= start && hasForm(text[from:], id) {
 			return Value{From: from, To: from + len(id), Form: ID}
 		}
@@ -47,6 +45,24 @@ func Next(text []byte, start int) Value {
 		at = max(at, end-1)
 	}
 	return Value{}
+}
+
+// skipPlain skips some text without a value, and never stops between two digits. Each value has a dash, or nine digits in
+// a row. So it looks only at each ninth byte before the next dash.
+func skipPlain(text []byte, at int) int {
+	const lookAhead = 256 // or a text without dashes would be searched to its end for each number
+	end := min(at+lookAhead, len(text))
+	if dash := bytes.IndexByte(text[at:end], '-'); dash >= 0 {
+		end = at + dash
+	}
+	next := at + 8
+	for next < end && text[next]-'0' > 9 {
+		next += 9
+	}
+	for next = min(next, end); next > at && text[next-1]-'0' <= 9; {
+		next--
+	}
+	return next
 }
 
 // cutTime reads a time as RFC 3339, [time.Time.String] and [time.DateTime] write it. size is 0 if the text begins with
