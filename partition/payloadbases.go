@@ -80,9 +80,12 @@ func HasLongPayload(e history.Event) bool {
 	return len(history.PayloadOf(e.Body)) > rows.UnsplitBytes && isLarge(e)
 }
 
+// Sketches has the sketches of payloads, by their sums. Each takes a pass over its payload.
+type Sketches map[uint64]delta.Sketch
+
 // LongRows guesses which long payloads of the next episode will be stored whole: those that resemble no earlier one. It
-// returns the values of their rows, each of which is head and one of rests.
-func (b PayloadBases) LongRows(events []history.Event) iter.Seq2[[]byte, [][]byte] {
+// returns the values of their rows, each of which is head and one of rests. It adds the sketches that it makes to made.
+func (b PayloadBases) LongRows(events []history.Event, made Sketches) iter.Seq2[[]byte, [][]byte] {
 	return func(yield func(head []byte, rests [][]byte) bool) {
 		earlier := slices.Clone(b.all)
 		for _, e := range events {
@@ -95,6 +98,7 @@ func (b PayloadBases) LongRows(events []history.Event) iter.Seq2[[]byte, [][]byt
 				continue
 			}
 			next.sketch = delta.SketchOf(p)
+			made[next.sum] = next.sketch
 			similar := slices.ContainsFunc(earlier, func(b payloadBase) bool { return 2*next.sketch.Shared(b.sketch) >= len(b.sketch) })
 			if earlier = append(earlier, next); !similar && !yield(rows.Parts(p)) {
 				return
@@ -155,6 +159,7 @@ func (b *payloadBase) fields(c *pack.Codec) {
 type payloadWriter struct {
 	payloadReader
 	bases   []payloadBase
+	known   Sketches
 	episode int64
 	rows    []history.PayloadRow
 	at      int64 // the present event in the history, from 1
@@ -198,7 +203,10 @@ func (w *payloadWriter) add(p []byte, sent bool) (payloadRef, error) {
 			return payloadRef{id: w.bases[i].id, size: next.size, sum: next.sum}, err
 		}
 	}
-	next.id, next.sketch = firstPayload(w.episode)+payloadID(2*len(w.rows)), delta.SketchOf(p)
+	next.id = firstPayload(w.episode) + payloadID(2*len(w.rows))
+	if next.sketch = w.known[next.sum]; next.sketch == (delta.Sketch{}) {
+		next.sketch = delta.SketchOf(p)
+	}
 	best, err := w.bestDiff(p, next.sketch)
 	if err != nil {
 		return payloadRef{}, err
@@ -351,7 +359,7 @@ func recordEpisode(s Store, a Address, r *Record, events []history.Event, t Turn
 		appendHistory(s, a, r, fx.Row)
 		return nil
 	}
-	w := payloadWriter{bases: slices.Clone(r.bases), episode: r.Episodes, at: r.Events}
+	w := payloadWriter{bases: slices.Clone(r.bases), known: t.Sketches, episode: r.Episodes, at: r.Events}
 	w.cache, w.fetch = t.Payloads, func(id payloadID) ([]byte, error) {
 		if id.episode() == w.episode { // the store does not have it yet
 			return w.rows[(id-firstPayload(w.episode))/2].Data, nil

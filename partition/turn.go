@@ -35,6 +35,8 @@ type Turn struct {
 	LostUntil time.Time
 	// Payloads lets the turn store large payloads once. With nil, it stores them whole.
 	Payloads *PayloadCache
+	// Sketches are those that [PayloadBases.LongRows] has made already. They only save time.
+	Sketches Sketches
 	// NotBegun has the activities that never began, among those for which the episode starts a grace.
 	NotBegun map[int32]bool
 	// OnlyQueued is set if no code of the instance has ever run. If the turn ends it, its parent is told so.

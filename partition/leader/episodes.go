@@ -87,9 +87,10 @@ type job struct {
 	unanswered []*query // for lack of memory
 
 	// See staging.go.
-	bases   partition.PayloadBases
-	staging atomic.Bool
-	staged  []func()
+	bases    partition.PayloadBases
+	staging  atomic.Bool
+	staged   []func()
+	sketches partition.Sketches
 }
 
 // due: an episode starts as soon as there is room.
@@ -552,7 +553,7 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 			return err
 		}
 		before := ep.state.open.size()
-		if err := ep.recordTurn(in, partition.Turn{Began: j.began, Episode: j.episode, NotesQuiet: j.lostEnd, Overtaken: j.overtaken}, j.messages); err != nil {
+		if err := ep.recordTurn(in, partition.Turn{Began: j.began, Episode: j.episode, NotesQuiet: j.lostEnd, Overtaken: j.overtaken, Sketches: j.sketches}, j.messages); err != nil {
 			return err
 		}
 		ep.forgetOldOutcomes(in, j)

@@ -17,7 +17,8 @@ func (ep *episodes) hasLongPayload(j *job) bool {
 
 // stage must not touch what belongs to the loop.
 func (ep *episodes) stage(j *job) {
-	for head, rests := range j.bases.LongRows(slices.Concat(j.request.Arrived, j.episode.Decided)) {
+	j.sketches = make(partition.Sketches)
+	for head, rests := range j.bases.LongRows(slices.Concat(j.request.Arrived, j.episode.Decided), j.sketches) {
 		j.staged = append(j.staged, ep.cfg.Stage(ep.ctx, head, rests))
 	}
 }
