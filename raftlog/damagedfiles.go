@@ -44,7 +44,7 @@ func newDamagedFiles(h *Host) *damagedFiles {
 }
 
 // DamagedFiles returns the files in which a read has found damage, in order, also before a restart. A file is listed
-// until its store has deleted it, or [Host.Scrub] or its daily equivalent finds it intact.
+// until it is repaired, its store has deleted it, or [Host.Scrub] or its daily equivalent finds it intact.
 func (h *Host) DamagedFiles() (paths []string) {
 	for _, name := range slices.Sorted(maps.Keys(h.files.notes.Read().Damaged)) {
 		paths = append(paths, h.fs.PathJoin(h.cfg.Dir, name))
@@ -104,7 +104,7 @@ func (d *damagedFiles) keep(suffix string) {
 // note remembers a damaged file of a store.
 func (d *damagedFiles) note(path string, cause error) {
 	h := d.host
-	name := h.fs.PathBase(h.fs.PathDir(path)) + "/" + h.fs.PathBase(path)
+	name := d.nameOf(path)
 	if d.notes.Read().Damaged[name] {
 		return
 	}
@@ -115,6 +115,16 @@ func (d *damagedFiles) note(path string, cause error) {
 		n.Damaged[name] = true
 	})
 	chans.Signal(d.changed)
+}
+
+// nameOf returns the name of a file in the notes.
+func (d *damagedFiles) nameOf(path string) string {
+	fs := d.host.fs
+	return fs.PathBase(fs.PathDir(path)) + "/" + fs.PathBase(path)
+}
+
+func (d *damagedFiles) forget(name string) {
+	d.update(func(n *scrub.Notes) { delete(n.Damaged, name) })
 }
 
 func (d *damagedFiles) update(change func(*scrub.Notes)) {
@@ -168,7 +178,7 @@ func (d *damagedFiles) forgetDeleted() {
 	for name := range d.notes.Read().Damaged {
 		path := h.fs.PathJoin(h.cfg.Dir, name)
 		if _, err := h.fs.Stat(path); errors.Is(err, os.ErrNotExist) && !h.usesTable(path) && !h.usesValues(path) {
-			d.update(func(n *scrub.Notes) { delete(n.Damaged, name) })
+			d.forget(name)
 			h.cfg.Logger.Info("a damaged file was deleted, because nothing needs it any more", "file", path)
 		}
 	}

@@ -41,7 +41,7 @@ type valueSweeper struct {
 	sweeping chan struct{} // capacity 1: held during a sweep
 }
 
-// run makes the usual sweeps until the host closes.
+// run repairs damaged files and makes the usual sweeps, until the host closes.
 func (s *valueSweeper) run() {
 	h := s.host
 	for {
@@ -49,6 +49,9 @@ func (s *valueSweeper) run() {
 		case <-h.open.Done():
 			return
 		case <-s.due:
+		}
+		if err := h.repairValues(); err != nil && !h.ended() {
+			h.cfg.Logger.Debug("could not repair a file of values yet", "error", err) // the damage is reported
 		}
 		if err := s.sweep(h.open, usualSweep); err != nil && !h.ended() {
 			h.cfg.Logger.Warn("could not free the disk space of deleted values", "error", err)

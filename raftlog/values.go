@@ -24,7 +24,7 @@ import (
 //
 // One rule gives the values all guarantees of the log: a replica stores an entry only if it has the entry's values on
 // its disk. So whoever has acknowledged an entry has its values, and a value has as many copies as its entry.
-// sendvalues.go gets them there, and sweepvalues.go deletes them.
+// sendvalues.go gets them there, repairvalues.go gets them again after damage, and sweepvalues.go deletes them.
 
 const (
 	valuesDir = "values"

@@ -26,6 +26,7 @@ const (
 	methodHashes    peer.Method = "raft.hashes"
 	methodAges      peer.Method = "raft.ages"
 	methodValues    peer.Method = "raft.values"
+	methodFetch     peer.Method = "raft.values.fetch"
 	wireVersion                 = 1
 	frameSumBytes               = 8
 	maxFrameEntries             = 1024

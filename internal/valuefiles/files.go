@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 	"slices"
@@ -89,7 +88,7 @@ func (f *Files) Read(group uint32, r Ref, data []byte) error {
 	switch {
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, io.EOF):
 		err = fmt.Errorf("the value is missing: %w", pebble.ErrCorruption)
-	case err == nil && crc32.Checksum(data, castagnoli) != r.Sum:
+	case err == nil && !r.Fits(data):
 		err = fmt.Errorf("wrong checksum: %w", pebble.ErrCorruption)
 	case err == nil:
 		return nil
