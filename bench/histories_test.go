@@ -189,7 +189,7 @@ func TestExecutionThatOutgrowsItsNode(t *testing.T) {
 	}
 	now, err := api.Overview(ctx)
 	must(err)
-	if len(now.Troubles) != 1 || now.Troubles[0].Title != "orchestrations need a node with more memory" || now.Troubles[0].Example != h.ID() {
+	if len(now.Troubles) != 1 || now.Troubles[0].Title != "orchestrations need a node or worker with more memory" || now.Troubles[0].Example != h.ID() {
 		t.Errorf("troubles: %+v", now.Troubles)
 	}
 	_, err = client.Execute(ctx, api, neighbour, newValue(1))

@@ -285,7 +285,7 @@ func (c Cause) String() string {
 	case c.State == MemoryBusy:
 		return "memory: " + c.Reason
 	case c.State == MemoryTooSmall:
-		return "a node with more memory: " + c.Reason
+		return "a node or worker with more memory: " + c.Reason
 	case c.State == ClusterPaused:
 		return "the end of the cluster's pause"
 	case c.State == ClusterFrozen:

@@ -238,7 +238,7 @@ func parkedTrouble(p Parked, entities bool) history.Trouble {
 			t.Title, t.Filter.IDPrefix = "no room for the messages of entities", "@"
 		}
 		if p.LacksMemory() {
-			t.Title, t.Exact = "orchestrations need a node with more memory", false
+			t.Title, t.Exact = "orchestrations need a node or worker with more memory", false
 		} else if p.Name == BelowLevel {
 			t.Title, t.Code, t.Exact = "instances wait for the upgrade of the cluster", string(reason.NeedsUpgrade), false
 		}

@@ -47,8 +47,8 @@ var ErrEndsProcess = errors.New(reason.EndsProcess.Text())
 // its messages, and asks again soon.
 var ErrSuspect = errors.New("the code waits until no other suspect runs")
 
-// ErrNoMemory says that an execution needs more memory than the node has for one. Its instance is parked.
-var ErrNoMemory = errors.New("the execution does not fit into the memory of the node")
+// ErrNoMemory says that an execution needs more memory than its node or worker has for one. Its instance is parked.
+var ErrNoMemory = errors.New("the execution does not fit into memory")
 
 // ErrNoHandler says that an orchestration does not handle a query or an update, or cannot answer
 // queries: it has not begun, or it has ended and its history is too long for a replay.

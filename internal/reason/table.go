@@ -165,7 +165,7 @@ var table = []row{
 	{code: OldWorker, within: LacksLocal, texts: []string{"*its %s needs a Go worker that was built with a newer release of Reprise"}, person: true,
 		advice: []Advice{{"Build a worker with the release of the nodes, and start it. The instance continues there by itself", "workers"}}},
 	{code: MemoryTooSmall, label: "memory", person: true, advice: []Advice{
-		{Text: "Restart the nodes with more memory (--memory, Config.Memory, or the limit of their container). It continues when such a node leads its partition"},
+		{Text: "If a Go worker runs its code, restart that with more memory (GOMEMLIMIT, or the limit of its container). Otherwise restart the nodes with more (also --memory or Config.Memory). It then continues by itself"},
 		{"Or end it. To avoid this, let the code keep less data in its variables, or continue as new", "terminate"},
 	}},
 	{code: EndsProcess, within: Stuck, texts: []string{"held, because it may end the process*"}, begins: "quarantined, because it may end the process", label: "ends-process", person: true},
