@@ -92,6 +92,7 @@ func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Optio
 	if r.guard == nil {
 		return options, nil
 	}
+	options.Followed = options.Followed || r.IsClaiming() && r.guard.claims.Followed() // its parent still waits
 	options.Held, options.LostMessages = make(map[int32]bool), r.guard.interrupted
 	for _, group := range []uint64{heldGroup, stoppedGroup} {
 		all, err := readHeld(s, a, group)

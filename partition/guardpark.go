@@ -59,7 +59,13 @@ func FindImpasse(state Reader, a Address, record *Record, t Turn) (*history.Plan
 		goesOn, err = g.finish()
 	default:
 		err = g.settle(true)
-		goesOn = g.claims.AllClaimed()
+		goesOn = g.claims.AllClaimed() && (!g.claims.Followed() || g.held == 0)
+		next := rewind.NewStep(history.StepChild, r.Name, "") // the next execution has no guard
+		if err == nil && goesOn && end.Status == history.ContinuedAsNew && g.claims.MayBeReplaced(next, g.choices) {
+			line := *next.Step
+			line.Instance, line.Fate, line.Reason, line.Choices = a.ID, history.FateDecide, history.ReasonOvertaken, []history.Choice{history.RunAgain}
+			return &history.Plan{Guarded: true, Stage: history.PlanParked, Steps: []history.PlannedStep{line}}, nil
+		}
 	}
 	if goesOn || err != nil {
 		return nil, err
@@ -187,7 +193,7 @@ func ImpasseText(p *history.Plan) string {
 			} else if step.Kind == history.StepReply {
 				return fmt.Sprintf("the code goes on without the reply to update %q that its caller has got in step %d", step.Name, step.Number)
 			} else if step.Before == history.WasNotAsked {
-				return fmt.Sprintf("the code has gone on without %q, which may be a failed step with another input", step.Name)
+				return fmt.Sprintf("the code asks for %q, which is new, but a later step of this run or of one above it may have replaced it", step.Name)
 			} else if t.reason == history.ReasonOvertaken {
 				clause = "would run again"
 			} else if step.Before == history.WasCompleted {
@@ -234,5 +240,8 @@ func ReadClaims(s Reader, a Address, r *Record, more *history.Guard) (*history.P
 	c := pack.OpenRecord(k.Outcome)
 	t.Stage, t.Steps = history.PlanParked, nil
 	impasseFields(c, t)
+	t.Unused = slices.DeleteFunc(t.Unused, func(d history.Decision) bool { // the steps of the turn that has parked have no rows
+		return slices.ContainsFunc(t.Steps, func(s history.PlannedStep) bool { return s.Name == d.Step && slices.Contains(s.Choices, d.Choice) })
+	})
 	return t, c.Close()
 }

@@ -156,7 +156,7 @@ func (g *guarded) releaseAllowed(now bool) error {
 	ends := g.t.Episode.Completion() != nil
 	keepsFailure := func(h heldStep) bool {
 		if m := h.Mark; !m.Again { // a standing decision must not fail steps that are really new
-			return h.Held.Episode < g.shown && m.Has(history.KeepFailure, g.choices) && found[h.id]
+			return h.Held.Episode < g.shown && m.Has(history.KeepFailure, g.choices) && found[h.id] && m.CanFail()
 		}
 		return h.Mark.KeepsFailure(g.choices)
 	}
@@ -168,7 +168,7 @@ func (g *guarded) releaseAllowed(now bool) error {
 	for _, h := range all {
 		bytes, tooMuch := 0, g.settledBytes > maxReleasedBytes && h.Held.Bytes == 0
 		switch target := h.Held.Target; {
-		case ends && !g.claims.AllClaimed():
+		case ends && (!g.claims.AllClaimed() || g.claims.Followed() && h.Mark.Step.Kind != history.StepActivity && overtaken(h)): // it parks
 			continue
 		case ends && (h.Mark.Step.Kind == history.StepActivity || keepsFailure(h) || overtaken(h) || tooMuch): // nothing awaits it
 			if err := g.drop(h); err != nil {
@@ -266,5 +266,6 @@ func (g *guarded) allowsLocal() bool {
 	defer func() { g.claims = before }()
 	g.claims = before.Clone()
 	g.claims.Claim(g.local, g.choices)
-	return g.localIsDone || g.local.KeepsFailure(g.choices) || !g.local.NeedsDecision(g.choices) && !g.holds(g.local)
+	return g.localIsDone || g.local.KeepsFailure(g.choices) ||
+		!g.local.NeedsDecision(g.choices) && !g.claims.MayBeReplaced(g.local, g.choices) && !g.holds(g.local)
 }

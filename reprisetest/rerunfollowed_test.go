@@ -4,6 +4,7 @@ package reprisetest_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -90,7 +91,79 @@ func TestRerunInAChildAsksAboutAnUndoneStepThatItsParentHasReplaced(t *testing.T
 		if err := d.Client().RewindWith(t.Context(), "order", opts); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "may have replaced") {
 			t.Fatalf("got %v, want a refusal", err)
 		}
-		opts.Guard = backTo("ask run-again pay")
+		opts.Guard = backTo("ask run-again pay run-again send") // the second undo is a new step
 		d.is(d.Client().RewindWith(t.Context(), "order", opts), "unpaid", "ask(q) pay(undo) send(undo)")
+	})
+}
+
+// newSecondThoughts returns a bureau whose child pays only for its second answer. After the first, the parent sends an invoice.
+func newSecondThoughts(t *testing.T, pay func(*reprise.Orchestration) error) *bureau {
+	d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+		reprise.Bind(r, tryToPay, func(o *reprise.Orchestration, in []string) (string, error) {
+			if len(in) > 0 {
+				_, err := bureauPay.Call(o, in[0])
+				return "paid", err
+			}
+			if answer, err := bureauAsk.Call(o, "q"); err != nil || answer == "1" {
+				return "unpaid", err
+			}
+			if err := pay(o); errors.Is(err, reprise.ErrCanceled) {
+				return "unpaid", nil
+			} else if err != nil {
+				return "", err
+			}
+			return "paid", nil
+		})
+		return startInNode(t, r, opts...)
+	}, func(o *reprise.Orchestration) (string, error) {
+		outcome, err := tryToPay.Call(o, nil, reprise.ChildID("child"))
+		return outcome, errors.Join(err, sendInvoice(o, outcome))
+	})
+	d.is(d.start(), "unpaid", "ask(q) send(invoice)")
+	return d
+}
+
+// The child has nothing to claim, but its parent has sent an invoice instead of the payment.
+func TestRerunInAChildHoldsANewStepThatItsParentMayHaveReplaced(t *testing.T) {
+	call := func(opts ...reprise.ActivityOption) func(*reprise.Orchestration) error {
+		return func(o *reprise.Orchestration) error { _, err := bureauPay.Call(o, "a", opts...); return err }
+	}
+	signal := func(o *reprise.Orchestration) error { return bureauCount.Signal(o, bureauBook.Key("k"), "s") }
+	goOn := func(o *reprise.Orchestration) error { return tryToPay.ContinueAsNew(o, []string{"a"}) }
+	for name, c := range map[string]struct {
+		pay                           func(*reprise.Orchestration) error
+		choice, step, status, effects string
+	}{
+		"activity":        {call(), "run-again", "pay", "parked", "pay(a)"},
+		"kept from it":    {call(), "keep-failure", "pay", "unpaid", ""},
+		"local":           {call(reprise.Local()), "run-again", "pay", "parked", "pay(a)"},
+		"last message":    {signal, "run-again", "count", "parked", "ask(s)"},
+		"continue-as-new": {goOn, "run-again", "try", "parked", "pay(a)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newSecondThoughts(t, c.pay)
+				d.is(d.rewind("ask"), "Running", "ask(q)")
+				d.Crash()
+				guard := backTo(" " + c.choice + " " + c.step)
+				if why, err := d.Client().Why(t.Context(), "child"); err != nil || !strings.Contains(fmt.Sprint(why.Advice), "--"+c.choice+" "+c.step) {
+					t.Errorf("why advises %+v, %v", why.Advice, err)
+				}
+				change := client.Change{Action: history.Rewind, Guard: guard}
+				if p, err := d.Client().Preview(t.Context(), "child", change); err != nil || len(p.Plan.Unused) > 0 {
+					t.Errorf("the plan is %+v, %v", p.Plan, err)
+				}
+				_, _, err := d.Client().StartJob(t.Context(), client.Filter{WaitsFor: "decision"}, change, client.AnyNumber())
+				d.is(err, c.status, c.effects)
+			})
+		})
+	}
+}
+
+func TestRerunOfAFollowedChildAloneStillHoldsNewSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newSecondThoughts(t, func(o *reprise.Orchestration) error { _, err := bureauPay.Call(o, "a"); return err })
+		d.is(d.rewind("ask"), "Running", "ask(q)")
+		d.is(d.Client().RewindWith(t.Context(), "child", client.RewindOptions{Guard: backTo("ask redo ask")}), "Running", "ask(q)")
 	})
 }

@@ -19,6 +19,7 @@ import (
 //   - A new step waits until all steps are claimed.
 //   - A step that runs again waits for the earlier ones, and an undone one also for those after its undo.
 //   - A step that a later one may have replaced waits for the operator; see overtaken.go.
+//   - So does a new step of a child, if a later step above it may have replaced it; see [Claims.MayBeReplaced].
 //   - The reply to an update must be claimed, too; see replies.go.
 type Claims struct {
 	rewind uint64 // tells the marks of this rewind from older ones
@@ -36,6 +37,8 @@ type Claims struct {
 	watched int32 // the highest number of such a step that an old timer or message may beat
 	wokenAt int32 // the last decision before the code has last got a timer or a message
 
+	followed bool // see [history.ChildPoint]
+
 	// Only release 0.6 sets these. The held decisions up to overtaken need a decision, and doubts counts marks that
 	// unclaimed lacks.
 	overtaken int32
@@ -44,7 +47,7 @@ type Claims struct {
 
 // ClaimsField stores claims that may be nil.
 func ClaimsField(c *pack.Codec, v **Claims) {
-	rows.NestedField(c, *v != nil, pack.Count(13, false, *v != nil && len((*v).replies) > 0), func() {
+	rows.NestedField(c, *v != nil, pack.Count(13, false, *v != nil && len((*v).replies) > 0, *v != nil && (*v).followed), func() {
 		cl := rows.OrNew(v)
 		pack.Number(c, &cl.rewind)
 		cl.setField(c, &cl.unclaimed)
@@ -64,7 +67,8 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 		pack.Number(c, &number)
 		cl.setField(c, &cl.replies)
 		pack.Texts(c, new([]string)) // of release 0.6
-	}, 15)
+		c.Bool(&cl.followed)
+	}, 15, 16)
 }
 
 // setField stores a set. Each turn writes it, so a long one is compressed: many steps come from a loop, and the bits of
@@ -95,8 +99,8 @@ func (w *Plan) identity() uint64 { return xxhash.Sum64String(string(w.Past.Execu
 // Claims returns what the run must claim; nil if the rule would never hold anything back, unless always is set.
 func (w *Plan) Claims(always bool) *Claims {
 	c := newClaims(w.identity())
-	c.compresses = !w.FailuresOnly
-	needed, marks := len(w.Held) > 0 || always, slices.Clone(w.earlier)
+	c.compresses, c.followed = !w.FailuresOnly, w.Followed
+	needed, marks := len(w.Held) > 0 || always || w.Followed, slices.Clone(w.earlier)
 	for _, s := range w.steps {
 		m := w.marks[s.first()]
 		marks = append(marks, m)
@@ -195,7 +199,7 @@ func (c *Claims) AllClaimed() bool { return c.StepsClaimed() && !c.OwesReplies()
 func (c *Claims) StepsClaimed() bool { return len(c.unclaimed) == 0 && c.earlier == 0 }
 
 // Done reports whether the rule will hold no further step back.
-func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched }
+func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched && !c.followed }
 
 // Clone returns a copy that shares nothing.
 func (c Claims) Clone() *Claims {

@@ -109,6 +109,11 @@ func (m *Mark) hasFailure() bool {
 	return m.Step.Before != history.WasUndone && m.Step.Before != history.WasCompleted
 }
 
+// CanFail reports whether the code can get a failure instead of the outcome of a step that is held.
+func (m *Mark) CanFail() bool {
+	return m.hasFailure() && m.Step.Kind != history.StepMessage && (m.Again || m.Step.Kind != history.StepLocal)
+}
+
 // passesEarlier reports whether the step runs again without waiting for those that earlier rewinds have left. It has
 // succeeded while they were unclaimed, so they come after it, and may need its result.
 func (m *Mark) passesEarlier() bool { return m.rewind != 0 && m.Step.Before == history.WasCompleted }

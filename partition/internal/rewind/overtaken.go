@@ -13,9 +13,9 @@ import (
 // No history tells a fallback from any other step. So a step without a result is overtaken if a later one may have acted,
 // unless the code has declared the two independent. Only the operator can let an overtaken step run.
 //
-// A child that has completed may have caught a failure, and left the fallback or the refund to its parent. So if it goes
-// back, the later steps of the runs above it count, too. It cannot wait until these are claimed, because they need its
-// result. So its undone steps are overtaken as well.
+// A child that has completed may have left a fallback or a refund to its parent. So if it goes back, the later steps of
+// the runs above it count, too. It cannot wait until these are claimed, because they need its result. So all that would
+// wait for them in one run is overtaken: its failed, its undone and its new steps.
 
 // followers counts steps by their items, so that one pass from the last step to the first finds all that are overtaken.
 type followers struct {
@@ -132,6 +132,14 @@ func (w *Plan) RefuseOvertaken() error {
 		names, keep, shell.Join(names[:1])))
 }
 
+// Followed reports whether the run is a child, and a later step above it may have acted.
+func (c *Claims) Followed() bool { return c.followed }
+
+// MayBeReplaced reports whether a step is new in such a run, and the operator has not let it run.
+func (c *Claims) MayBeReplaced(m *Mark, g *history.Guard) bool {
+	return c.followed && m.IsNew() && !m.Has(history.RunAgain, g) && !m.Has(history.Ignore, g)
+}
+
 // Held is a step that the code has asked for after the rewind, and that has not begun.
 type Held struct {
 	*Mark
@@ -145,6 +153,9 @@ type Held struct {
 // A new step is in that danger only if a timer or a message has come while it was held.
 func (c *Claims) Overtaken(held []Held, g *history.Guard, itemsOf func(i int) ([]history.Item, error)) (map[int32]bool, error) {
 	found := make(map[int32]bool)
+	for _, h := range held {
+		found[h.ID] = c.MayBeReplaced(h.Mark, g)
+	}
 	exposed := func(h Held) bool {
 		return (h.Again || h.ID <= c.wokenAt) && h.Step.Kind != history.StepMessage && !h.Has(history.RunAgain, g)
 	}
@@ -160,7 +171,7 @@ func (c *Claims) Overtaken(held []Held, g *history.Guard, itemsOf func(i int) ([
 			together = nil
 		}
 		isNew := h.IsNew()
-		found[h.ID] = h.Again && exposed(h) && (h.overtaken || h.ID <= c.overtaken)
+		found[h.ID] = found[h.ID] || h.Again && exposed(h) && (h.overtaken || h.ID <= c.overtaken)
 		if !isNew && fresh.steps == 0 {
 			continue
 		}

@@ -127,7 +127,7 @@ func (c *Claims) Describe(m *Mark, g *history.Guard, overtaken bool) history.Pla
 		line.Fate, line.Reason, line.Awaits = history.FateDecide, history.ReasonOvertaken, nil
 	}
 	if overtaken || m.Again && line.Awaits != nil {
-		if line.Choices = []history.Choice{history.RunAgain}; m.hasFailure() {
+		if line.Choices = []history.Choice{history.RunAgain}; m.CanFail() {
 			line.Choices = []history.Choice{history.KeepFailure, history.RunAgain}
 		}
 	}

@@ -313,7 +313,7 @@ func (t *rewoundTree) addReopened(ctx context.Context, req api.ForecastRequest) 
 		t.refuse(fmt.Sprintf("its sub-orchestration %q is gone, has continued as new or has gone back since its point was found", p.Instance), history.ObjectionFrom)
 		return nil
 	}
-	if p.Own.Pick != history.PickChild {
+	if t.followed = t.followed || p.Followed; p.Own.Pick != history.PickChild {
 		t.reopened++
 	}
 	return t.addFailedChild(ctx, req, f)

@@ -155,6 +155,7 @@ type rewoundTree struct {
 	unread                    string // the first reason why the plan of a restart or a fork lacks steps
 	takenID                   string // see chosenids.go
 	// repeats counts the objections that the permission to repeat work would overrule, if the refusal begins with one.
+	followed                  bool   // a child has [history.ChildPoint].Followed
 	repeats int
 }
 

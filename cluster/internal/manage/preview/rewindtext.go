@@ -33,6 +33,7 @@ func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", stepnames.Undone(undone))
 	}
 	s.add("If the code now skips a step that has already run, or changes its input, the run parks and waits for your decision.")
+	s.addIf(t.followed, "A sub-orchestration also parks before a new step, because a later step above it may have replaced that one.")
 	s.ofGuard(t.guard, &t.plan.Plan)
 	if t.choice.AllowsRepeats() {
 		s.add(repeatsAllowed)
