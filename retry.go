@@ -256,7 +256,11 @@ func (a *attempts) ended(p *engine.Promise) {
 			if wait.repair {
 				a.awaitRepair(history.AwaitRepair, func(*engine.Promise) { a.attempt() })
 			} else {
-				a.future.decide(func() { a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) }) })
+				try := a.future.taskID // the attempt of a local activity has no promise of its own
+				if p == a.current {
+					try = p.ID()
+				}
+				a.future.decide(func() { a.current = a.o.h.CreateBackOff(try, due, func(*engine.Promise) { a.attemptAgain(p.Failure) }) })
 				a.o.h.AllowJitter(a.current, wait.jitter)
 			}
 			a.report(a.count+1, due)

@@ -35,6 +35,7 @@ type notes struct {
 	timer     string        // the name of the timer that is being created
 	overdue   time.Duration // [history.Note].Overdue of that timer
 	clockRead int64         // likewise
+	sinceTry  int32         // likewise
 	// refuses is that of the reply to an update that is being decided.
 	refuses bool
 	again   bool // that of the pause that is being decided
@@ -148,8 +149,8 @@ func (x *Execution) annotate(e *history.Event) {
 		}
 		return
 	}
-	if writes && (x.notes.timer != "" || x.notes.overdue > 0 || x.notes.clockRead > 0) && e.Body.Kind() == history.KindTimerCreated {
-		e.Extra = history.Note{Timer: x.notes.timer, Overdue: x.notes.overdue, ClockRead: x.notes.clockRead}.Extra()
+	if writes && (x.notes.timer != "" || x.notes.overdue > 0 || x.notes.clockRead > 0 || x.notes.sinceTry > 0) && e.Body.Kind() == history.KindTimerCreated {
+		e.Extra = history.Note{Timer: x.notes.timer, Overdue: x.notes.overdue, ClockRead: x.notes.clockRead, SinceTry: x.notes.sinceTry}.Extra()
 	}
 	if writes && x.notes.refuses && e.Body.Kind() == history.KindUpdateCompleted {
 		e.Extra = history.Note{Refuses: true}.Extra()

@@ -33,6 +33,15 @@ func (h *Handle) NoteRetry(policy *history.RetryPolicy, attempt int, err error) 
 	}
 }
 
+// CreateBackOff is [Handle.CreateTimer] for the wait after a try has failed. try is the ID of its decision.
+func (h *Handle) CreateBackOff(try int32, fireAt time.Time, settled func(*Promise)) *Promise {
+	if x := h.x; !x.keys.steps.ids.IsZero() {
+		x.notes.sinceTry = x.nextID - try
+		defer func() { x.notes.sinceTry = 0 }()
+	}
+	return h.CreateTimer(fireAt, settled)
+}
+
 // AllowJitter lets the timer that was just created fire up to so much later. It does not change the history.
 func (h *Handle) AllowJitter(timer *Promise, most time.Duration) {
 	if x, n := h.x, len(h.x.decided); most > 0 && n > 0 && x.decided[n-1].ID == timer.id && x.pending[timer.id] == timer {

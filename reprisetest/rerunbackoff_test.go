@@ -4,6 +4,7 @@ package reprisetest_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -58,5 +59,41 @@ func TestKeptFailureEndsTheRetriesOfAHandler(t *testing.T) {
 		succeeds(t, d.rewind("pay keep-failure pay"))
 		time.Sleep(time.Minute) // simulated; the try that was open gets its own failure, and waits once more
 		d.is(nil, "Failed", "")
+	})
+}
+
+// The timer that follows the failure is a time limit of the next step. So the failure is final, and stays as it was.
+func TestRerunTakesNoTimeLimitForABackOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			_, declined := bureauPay.Call(o, "declined", reprise.Local())
+			answer, err := reprise.WithTimeout(o, time.Hour, bureauAsk.Start(o, "q"))
+			return fmt.Sprint(declined != nil, reprise.IsNonRetryable(declined), " ", answer), err
+		})
+		d.is(d.start(), "true false 2", "declined ask(q)")
+		d.is(d.rewind("ask"), "true false 3", "ask(q)")
+	})
+}
+
+// The failure arrives in the episode of the named step, and a retry is due. Only the operator can end the retries.
+func TestRerunAsksAboutAnActivityInItsBackOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			failed := false
+			payment := bureauPay.Start(o, "declined", reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) {
+				failed = true
+				return time.Hour, true
+			}))
+			if err := o.WaitUntil(func() bool { return failed }); err != nil {
+				return "", err
+			}
+			if _, err := bureauAsk.Call(o, "q"); err != nil {
+				return "", err
+			}
+			return payment.Await(o)
+		})
+		d.is(d.start(), "Running", "declined ask(q)")
+		d.refuses("ask", "--run-again pay", "Running")
+		d.is(d.rewind("ask run-again pay"), "Running", "declined ask(q)")
 	})
 }

@@ -430,9 +430,8 @@ func TestAReplacedStepIsNotRetriedUnasked(t *testing.T) {
 		return replace(w, o)
 	}
 	const redone = "mail:1 mail:1 pay:B refund:1 ship:1"
-	t.Run("in a redo", rewindStory{forms: parallelForms, code: inSaga, rewinds: []rewound{{"undone=redo", "Completed", redone}}}.run)
-	// A local activity in its back-off is still open, so it needs a decision.
-	t.Run("a local one in a redo", rewindStory{forms: []string{asLocal}, code: inSaga, rewinds: []rewound{
+	// A step in its back-off is still open, so it needs a decision.
+	t.Run("in a redo", rewindStory{code: inSaga, rewinds: []rewound{
 		{"undone=redo", "refused: pay overtaken", "mail:1 pay:B refund:1"},
 		{"undone=redo keep-failure=pay", "Completed", redone},
 	}}.run)

@@ -2,21 +2,25 @@ package rewind
 
 import "github.com/reprise-run/reprise/history"
 
-// If the code retries a step, the history has only a timer for the back-off, and that may be any other timer. So a guarded
-// rewind takes each timer that has followed a failure at once for its back-off.
+// If the code retries a step, the history has only a timer for the back-off. In a run with a [history.Seed], that timer
+// names its try. In other runs, and in a loop of the user's own, each timer that has followed a failure at once may be one.
 
 // backOff describes the timers that an episode has started.
 type backOff struct {
 	atCut   bool // one is open there, so the code may wait for the next try
-	unfired bool // the code has not seen one fire, so a next try may be missing
+	unfired bool // a retry was due, or may have been: the code has not seen its back-off fire
 }
 
 // findBackOffs sets [Decision].backOff.
 func (w *Plan) findBackOffs() {
-	timers := make(map[int64]backOff)
-	for _, d := range w.Past.Decisions {
-		if d.Body.Kind() == history.KindTimerCreated {
-			timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(w.Cut), unfired: timers[d.Row].unfired || d.Outcome == nil}
+	timers, due, noted := make(map[int64]backOff), make(map[*Decision]bool), false
+	for _, d := range w.Past.InDecidedOrder() {
+		if noted = noted || !d.Seed().IsZero(); d.Body.Kind() != history.KindTimerCreated {
+			continue
+		}
+		timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(w.Cut), unfired: timers[d.Row].unfired || d.Outcome == nil && !noted}
+		if try := w.Past.Decisions[d.ID-d.sinceTry]; d.sinceTry > 0 && try != nil && d.Outcome == nil {
+			due[try.lastTry()] = true
 		}
 	}
 	for _, d := range w.Past.Decisions {
@@ -27,7 +31,7 @@ func (w *Plan) findBackOffs() {
 		if _, found := timers[row]; !found && d.Local != nil && (history.Episode{Decided: w.Past.Rows[row]}).Paused() {
 			row++
 		}
-		d.backOff = timers[row]
+		d.backOff = backOff{timers[row].atCut, timers[row].unfired || due[d]}
 	}
 }
 

@@ -42,6 +42,7 @@ type Decision struct {
 	timerName string              // see [history.Note]
 	refuses   bool                // likewise
 	clockRead int64               // likewise
+	sinceTry  int32               // likewise
 	keyed     *keyedRequest       // of which it is an attempt
 	items     []history.Item
 
@@ -104,7 +105,7 @@ func (d *Decision) EndedIn() int64 {
 	return math.MaxInt64
 }
 
-// FailureText returns the message with which a decision has failed, or "".
+// failureText returns the message with which a decision has failed, or "".
 func (d *Decision) failureText() string {
 	if f := d.failure(); f != nil {
 		return f.Message

@@ -157,7 +157,7 @@ func (p *Past) addNote(e history.Event) error {
 		return nil
 	}
 	note, err := e.Note()
-	d.timerName, d.refuses, d.clockRead, p.gaveUp = note.Timer, note.Refuses, note.ClockRead, max(p.gaveUp, note.GaveUp)
+	d.timerName, d.refuses, d.clockRead, d.sinceTry, p.gaveUp = note.Timer, note.Refuses, note.ClockRead, note.SinceTry, max(p.gaveUp, note.GaveUp)
 	if note.Undo != nil {
 		p.AddUndo(d, note.Undo)
 	}

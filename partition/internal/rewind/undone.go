@@ -103,11 +103,11 @@ func (w *Plan) voidUndone() {
 
 // keepSettled marks the failures that the history loses only because earlier steps are redone. The code went on
 // without these steps, for example with a second card, so it must get the same failures again. So it does
-// where a later try has succeeded, and where the operator has said so.
+// where a later try has succeeded, and where the operator has said so. A step whose retry was due has not failed yet.
 func (w *Plan) keepSettled() {
 	later, overcome := make(map[*Tries]bool), w.Past.overcomeTries(w.wrapped)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
-		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn || !d.Void && (overcome[d] != nil || w.keepsFailure(d)))
+		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn && !d.backOff.unfired || !d.Void && (overcome[d] != nil || w.keepsFailure(d)))
 		if t := d.Tries; t != nil { // its last try decides
 			if !later[t] && d.Settled {
 				t.Failure = new(*d.Outcome)
