@@ -81,7 +81,7 @@ func TestBulkRewindOfParentsAndChildren(t *testing.T) {
 				!p.Has(history.ObjectionUndone) || !strings.Contains(job.Failures[0], `"kiosk.do"`) {
 				t.Errorf("%d plans, the first %+v, with %q", len(job.Plans), p, job.Failures[0])
 			}
-			change.Undone, change.Guard = history.RedoUndone, &history.Guard{Decisions: []history.Decision{{Choice: history.Redo, Step: kioskDo.Name()}}}
+			change.Undone, change.Guard = history.RedoUndone, &history.Guard{Decisions: []history.Decision{{Choice: history.Redo, Step: kioskDo.Name()}, {Choice: history.Deliver, Step: kioskChild.Name()}}}
 			n, err := sumRewinds(t.Context(), w.Client(), client.Filter{}, change)
 			if err != nil || n.Checked != 2*orders || n.WithParent != orders || n.Objected != 0 || n.Refused != 0 {
 				t.Errorf("dry run: %+v, %v", n, err)

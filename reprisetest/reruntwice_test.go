@@ -278,17 +278,60 @@ func TestRedoOfAnUndoneStepAsksAboutLaterMessages(t *testing.T) {
 			}
 			return receipt, err
 		})
-		redo := func(words string) error {
-			return d.Client().RewindWith(t.Context(), "order", client.RewindOptions{Undone: history.RedoUndone, Guard: backTo(words)})
-		}
 		d.is(d.start(), "Running", "pay(a)")
 		d.is(d.approve(), "Failed", "send(a)")
 		for _, words := range []string{"", " redo pay"} {
-			if err := redo(words); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "--drop approve") {
+			if err := d.redo(words); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "--drop approve") {
 				t.Fatalf("got %v, want a question about the event", err)
 			}
 		}
-		d.is(redo(" drop approve"), "Running", "pay(a)")
+		d.is(d.redo(" drop approve"), "Running", "pay(a)")
 		d.is(d.approve(), "3", "")
+	})
+}
+
+// chargeAndConfirm fails after its first payment, and refunds it.
+func chargeAndConfirm(confirm bureauCode) bureauCode {
+	return func(o *reprise.Orchestration) (_ string, err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		receipt, err := reprise.Step(o, &saga, bureauPay, bureauSend, "a").Await(o)
+		confirmation, unconfirmed := confirm(o)
+		if _, unsent := bureauAsk.Call(o, "ship", reprise.Local()); receipt == "1" {
+			return "", errors.Join(err, unconfirmed, unsent, errors.New("out of stock"))
+		}
+		return confirmation, err
+	}
+}
+
+func (d *bureau) redo(words string) error {
+	return d.Client().RewindWith(d.t.Context(), "order", client.RewindOptions{Undone: history.RedoUndone, Guard: backTo(words)})
+}
+
+// The child has confirmed a payment that was refunded.
+func TestRedoOfAnUndoneStepAsksAboutLaterChildren(t *testing.T) {
+	for choice, want := range map[string][2]string{"deliver": {"2", "pay(a)"}, "redo": {"6", "pay(a) ask(confirm)"}} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newBureau(t, startInNode, chargeAndConfirm(func(o *reprise.Orchestration) (string, error) {
+				confirmation, err := bureauChild.Call(o, "confirm")
+				return confirmation, errors.Join(err, o.Sleep(time.Second))
+			}))
+			d.is(d.start(), "Failed", "pay(a) ask(confirm) ask(ship) send(a)")
+			if err := d.redo(""); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "--"+choice+" bureau.child") {
+				t.Fatalf("got %v, want a question about the child", err)
+			}
+			d.is(d.redo(" "+choice+" bureau.child"), want[0], want[1])
+		})
+	}
+}
+
+// The customer has had time to object to the first payment, but not to the second.
+func TestRedoOfAnUndoneStepStartsLaterWaitsFromZero(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, chargeAndConfirm(func(o *reprise.Orchestration) (string, error) { return "silence", o.Sleep(90 * time.Second) }))
+		d.is(d.start(), "Running", "pay(a)")
+		d.is(nil, "Failed", "ask(ship) send(a)")
+		d.is(d.redo(""), "Running", "pay(a)")
+		d.is(nil, "silence", "")
 	})
 }

@@ -123,6 +123,9 @@ func TestRewindPaysOnceIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 				}
 				opts := decide(history.KeepFailure, parcel.Name())
 				opts.Undone, opts.Guard = c.undone, opts.Guard.With(history.Decision{Choice: history.Deliver, Step: "card"})
+				if c.undone == history.RedoUndone { // the time for the card stays over
+					opts.Guard = opts.Guard.With(history.Decision{Choice: history.KeepResult, Step: "timer"})
+				}
 				if state := rewindsTo(t, w.Client(), opts); c.fails && state != "Failed" || !c.fails && state != "asks" {
 					t.Errorf("the order is %s", state)
 				}

@@ -119,9 +119,14 @@ func (w *kiosk) fails(root reprise.Orchestrator[reprise.None, reprise.None], eff
 }
 
 func (w *kiosk) rewind(choice history.Undone) error {
-	err := w.Client().RewindWith(w.t.Context(), "order", client.RewindOptions{Undone: choice})
-	if err != nil && strings.Contains(err.Error(), "add --redo "+kioskChild.Name()) { // its step has read its key
-		return w.Client().RewindWith(w.t.Context(), "order", client.RewindOptions{Undone: choice, Guard: redoing(kioskChild.Name()).Guard})
+	opts := client.RewindOptions{Undone: choice}
+	err := w.Client().RewindWith(w.t.Context(), "order", opts)
+	// The step of a child reads its key, and a child has no messages.
+	for _, c := range []history.Decision{{Choice: history.Deliver, Step: kioskChild.Name()}, {Choice: history.Redo, Step: kioskChild.Name()}, {Choice: history.Deliver, Step: kioskChild.Name()}} {
+		if err != nil && strings.Contains(err.Error(), "add --"+string(c.Choice)+" "+c.Step) {
+			opts.Guard = opts.Guard.With(c)
+			err = w.Client().RewindWith(w.t.Context(), "order", opts)
+		}
 	}
 	return err
 }

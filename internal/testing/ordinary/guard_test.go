@@ -136,15 +136,15 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 			return nil
 		}, rewinds: []rewound{{"", "Completed", "pay:1 pay:2 pay:3"}}},
 		"a replaced step with another input stays failed": {forms: []string{asActivity}, code: hedgeAfterASaga(false), rewinds: []rewound{
-			{"undone=redo", `parked: pay other-input "old!" "new!"`, "mail:1 mail:1 pay:B refund:1"},
+			{"undone=redo keep-result=timer", `parked: pay other-input "old!" "new!"`, "mail:1 mail:1 pay:B refund:1"},
 			{"keep-result=pay", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"},
 		}},
 		"a replaced step with another input runs": {forms: []string{asActivity}, code: hedgeAfterASaga(false), rewinds: []rewound{
-			{"undone=redo", `parked: pay other-input "old!" "new!"`, "mail:1 mail:1 pay:B refund:1"},
+			{"undone=redo keep-result=timer", `parked: pay other-input "old!" "new!"`, "mail:1 mail:1 pay:B refund:1"},
 			{"ignore=pay", "Completed", "mail:1 mail:1 pay:B pay:new refund:1 ship:1"},
 		}},
 		"a step with another input, replaced in the same turn": {forms: []string{asActivity}, code: hedgeAfterASaga(true), rewinds: []rewound{
-			{"undone=redo keep-failure=pay", `parked: pay other-input "old!" "new!"`, "mail:1 mail:1 pay:B refund:1"},
+			{"undone=redo keep-failure=pay keep-result=timer", `parked: pay other-input "old!" "new!"`, "mail:1 mail:1 pay:B refund:1"},
 			{"keep-result=pay", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"},
 		}},
 		"new items behind kept failures": {forms: []string{asActivity}, code: func(w *outage, o *orch) error {

@@ -187,6 +187,7 @@ func (s rewindStory) play(t *testing.T, r *registry, form string) {
 }
 
 // withRedos confirms the redo of the undone steps of the run "a" that are not known to have read their keys.
+// It also accepts the later children, which have no messages.
 func withRedos(t *testing.T, c *client.Client, o client.RewindOptions) client.RewindOptions {
 	if o.Undone.Choice() != history.RedoUndone {
 		return o
@@ -194,6 +195,8 @@ func withRedos(t *testing.T, c *client.Client, o client.RewindOptions) client.Re
 	for _, s := range get(c.Preview(t.Context(), "a", client.Change{Action: history.Rewind, Undone: o.Undone, Guard: o.Guard}))(t).Plan.Steps {
 		if s.Reason == history.ReasonKeyUnread {
 			o.Guard = o.Guard.With(history.Decision{Choice: history.Redo, Step: fmt.Sprint(s.Number)})
+		} else if s.Reason == history.ReasonMessage && s.Kind == history.StepChild {
+			o.Guard = o.Guard.With(history.Decision{Choice: history.Deliver, Step: s.Name})
 		}
 	}
 	return o

@@ -127,7 +127,7 @@ var bugs = []plantedBug{
 	{deliversDropped, "partition/internal/rewind/messages.go",
 		"return w.dropped[e.Body]", "return !BUG && w.dropped[e.Body]", []Rule{messageIsCurrent}, features{Reruns}},
 	{asksForNoMessage, "partition/internal/rewind/messages.go",
-		"if len(renewed) == 0 {", "if BUG || len(renewed) == 0 {", []Rule{messageIsCurrent}, features{Reruns}},
+		"if len(w.renewed) == 0 {", "if BUG || len(w.renewed) == 0 {", []Rule{messageIsCurrent}, features{Reruns}},
 	{rekeysRunning, "partition/internal/rewind/tries.go",
 		"t.Key = w.Past.keyOf(s.last(), t.First)", `if t.Key = w.Past.keyOf(s.last(), t.First); BUG && s.last().Outcome == nil { t.Key += "x" }`, []Rule{callActsOnce}, features{Reruns}},
 

@@ -9,12 +9,12 @@ import (
 )
 
 // A child that keeps its history keeps its messages and its expired waits, and these may be answers to the old result of a
-// redone step. Its parent cannot see them. So a child that had not ended when such a step began needs a decision like a
+// renewed step. Its parent cannot see them. So a child that had not ended when such a step began needs a decision like a
 // message, unless the code has declared the two independent.
 
 // laterChildren returns the marks of these children. The plan must have been settled.
 func (w *Plan) laterChildren() (later []*Mark) {
-	if len(w.redone) == 0 {
+	if len(w.renewed) == 0 {
 		return nil
 	}
 	keepsHistory := func(m *Mark) bool { return m.Step.Kind == history.StepChild && !m.IsRedone() && !m.IsForgottenUndo() }
@@ -30,7 +30,7 @@ func (w *Plan) laterChildren() (later []*Mark) {
 	slices.SortStableFunc(children, func(x, y step) int { return cmp.Compare(until(x), until(y)) })
 	var begun followers
 	for _, s := range children {
-		for _, r := range w.redone[begun.steps:] {
+		for _, r := range w.renewed[begun.steps:] {
 			if r.first().Row >= until(s) && r.number() >= s.number() {
 				break
 			}
@@ -64,7 +64,7 @@ func (w *Plan) askAboutChildren(unused []history.Decision) (lines []history.Plan
 			Number: history.NoID, Kind: s.Kind, Name: s.Name, Target: s.Target, Before: s.Before,
 			Fate: history.FateDecide, Reason: history.ReasonMessage, Choices: []history.Choice{history.Deliver},
 		}
-		if s.Before == history.WasCompleted && m.rewind != 0 && w.followsPoint(w.Past.Decisions[s.Number]) {
+		if s.Before == history.WasCompleted && m.rewind != 0 && w.mayRedo(w.Past.Decisions[s.Number]) {
 			line.Choices = []history.Choice{history.Redo, history.Deliver}
 		}
 		lines, named[s.Name] = append(lines, line), true
@@ -83,5 +83,5 @@ func (w *Plan) RefuseLaterChildren() error {
 		advice = "to start that one anew with all its steps, add --redo " + name
 	}
 	return NotRewindable(Refuse(history.ObjectionDecision, "its sub-orchestration %q ran after %q, so its messages and expired waits may be answers to the old result; "+
-		"%s; add --deliver %s if they hold for the new result, too", s.Target, w.redone[0].name(), advice, name))
+		"%s; add --deliver %s if they hold for the new result, too", s.Target, w.renewed[0].name(), advice, name))
 }

@@ -1,7 +1,6 @@
 package rewind
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -19,38 +18,11 @@ type Message struct {
 	Choice history.Choice // empty: there is none yet
 }
 
-// reachMessages lets the way go back to before all messages that may need a decision.
-func (w *Way) reachMessages(p *Past, o Options) {
-	renewed := w.undoneAgain(p, o)
-	for _, s := range p.steps() {
-		chosen := w.anew && s[0] == w.from || w.followsPoint(s.first()) && o.Guard.Chooses(history.Redo, s.number(), s.name())
-		if chosen && s.whole().completed() || s[0].Reopened {
-			renewed = append(renewed, s.whole())
-		}
-	}
-	p.messagesAfter(renewed, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
-}
-
-// undoneAgain returns the undone steps that run again, the oldest first. Below [history.RerunLevel] it returns none, because
-// no node knows the choices for messages.
-func (w *Way) undoneAgain(p *Past, o Options) []step {
-	if o.Choice.Choice() != history.RedoUndone || o.FailuresOnly {
-		return nil
-	}
-	undone := make(map[int32]bool)
-	for _, u := range w.Undone {
-		for _, id := range u.Tries {
-			undone[id] = true
-		}
-	}
-	return slices.DeleteFunc(p.steps(), func(s step) bool { return !undone[s.last().ID] })
-}
-
 // messagesAfter calls fn with the events and updates of the history that came after any of some steps had begun.
 //
 // After an earlier rewind, a message may come before the code has claimed the step that it has followed. It counts
 // if the step has got an older outcome, if nobody can tell, and if it is from before that rewind and needed a decision there.
-func (p *Past) messagesAfter(steps []step, fn func(row int64, e history.Event)) {
+func (p *Past) messagesAfter(steps []renewal, fn func(row int64, e history.Event)) {
 	if len(steps) == 0 {
 		return
 	}
@@ -102,8 +74,7 @@ func namesMessage(d history.Decision, u history.Untaken) bool {
 // MarkMessages finds the messages that need a decision, and objects if one has none. Call it after [Plan.MarkRedone].
 // unread are those that the history lacks. The code does not get a refused update in any case.
 func (w *Plan) MarkMessages(unread []history.Event, refused func(*history.UpdateRequested) bool) error {
-	renewed := slices.Concat(w.redone, w.undoneAgain(w.Past, w.Options))
-	if len(renewed) == 0 {
+	if len(w.renewed) == 0 {
 		return nil
 	}
 	w.dropped = make(map[history.Body]bool)
@@ -119,7 +90,7 @@ func (w *Plan) MarkMessages(unread []history.Event, refused func(*history.Update
 			requests[update.Request] = m.Choice == history.Drop
 		}
 	}
-	w.Past.messagesAfter(renewed, add)
+	w.Past.messagesAfter(w.renewed, add)
 	for _, e := range unread {
 		add(w.Cut, e)
 	}
@@ -128,9 +99,9 @@ func (w *Plan) MarkMessages(unread []history.Event, refused func(*history.Update
 	if i < 0 {
 		return nil
 	}
-	m, first := w.Messages[i], slices.MinFunc(renewed, func(x, y step) int { return cmp.Compare(x.number(), y.number()) })
+	m := w.Messages[i]
 	return NotRewindable(Refuse(history.ObjectionDecision, "the %s %q came after %q, and may be an answer to its old result; add --drop %[4]s; or add --deliver %[4]s if it holds for the new result, too",
-		m.kind(), m.Name, first.name(), shell.Join([]string{m.Name})))
+		m.kind(), m.Name, w.renewed[0].name(), shell.Join([]string{m.Name})))
 }
 
 // Drops reports whether the code does not get a message again.

@@ -111,8 +111,8 @@ func (w *Plan) whyUnrepeatable() string {
 
 // whyNotStarted objects to the redo of a detached start whose ID would stay the same. Nobody would hear that it has no effect.
 func (w *Plan) whyNotStarted() string {
-	for _, s := range w.redone {
-		if id := childOf(s[0]); id != "" && !s[0].IsWork() && history.KeyOfChild(id).IsZero() {
+	for _, s := range w.renewed {
+		if id := childOf(s.first()); id != "" && !s.first().IsWork() && history.KeyOfChild(id).IsZero() {
 			return fmt.Sprintf("%q is detached, and would not start again while its ID is taken; restart that run instead; or purge it, and add --allow-repeats", id)
 		}
 	}

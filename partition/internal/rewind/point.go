@@ -23,8 +23,9 @@ type Way struct {
 	point history.PlanPoint
 	from  *Decision // nil: no step is the point, or the chosen one is refused
 	anew  bool      // the code asks for that step again, because it has not failed
-	// redone are the steps that run again although they have succeeded; see redo.go.
-	redone []step
+	// renewed are the steps that get a new result, and firstUndone is the first undone one of them; see redo.go.
+	renewed     []renewal
+	firstUndone *Decision
 	// Messages are those that came after the first of them; see messages.go.
 	Messages []Message
 	dropped  map[history.Body]bool
@@ -58,7 +59,8 @@ func (p *Past) WayBack(o Options) (Way, error) {
 			w.Cut = min(w.Cut, p.RowOf(u.Tries[0]))
 		}
 	}
-	w.reachMessages(p, o)
+	renewed, _ := w.findRenewed(p, o) // [Plan.MarkRedone] objects
+	p.messagesAfter(renewed, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
 	if p.canceledIn() >= w.Cut || o.Guard.From != "" && fromErr == nil && slices.ContainsFunc(p.Rows[w.Cut:], asksToEnd) {
 		if w.Uncancels = true; w.point == history.PointFailedStep {
 			w.point = history.PointEnded

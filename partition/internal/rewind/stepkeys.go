@@ -43,9 +43,9 @@ func (w *Plan) noteLostKeys(n *history.Note) error {
 	if n.MoreLostKeys = n.MoreLostKeys || len(listed) > history.MaxLostKeys; n.MoreLostKeys {
 		n.LostKeys = nil
 	}
-	for _, s := range w.redone { // all other requests must get their keys again, or their inputs would differ
-		if s[0].Void && s[0].keyed != nil {
-			add(s[0].keyed.key)
+	for _, s := range w.renewed { // all other requests must get their keys again, or their inputs would differ
+		if d := s.step[0]; s.redone && d.keyed != nil {
+			add(d.keyed.key)
 		}
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
-// Silence is an answer, like a message: a wait that has run for the old result of a redone step must run for the new one. No
+// Silence is an answer, like a message: a wait that has run for the old result of a renewed step must run for the new one. No
 // history tells such a window from a plain sleep. So each wait that had not ended when the step began starts from zero.
 //
 // Code that computes a duration from the clock may mean a fixed time. The wait would then end at once if the code sets
@@ -18,8 +18,8 @@ import (
 // markWaits sets [Decision].BeginsAgain, and makes a step of each wait that the operator must see. The operator keeps a wait
 // as it is by its name, or by keeping the failure of a step that it has canceled.
 func (w *Plan) markWaits() {
-	began, ended := w.redone[0].first().Row, int64(0)
-	for _, s := range w.redone {
+	began, ended := w.renewed[0].first().Row, int64(0)
+	for _, s := range w.renewed {
 		ended = max(ended, s.last().EndedIn())
 	}
 	limits, notesClock := make(map[*Decision]bool), false
@@ -56,5 +56,5 @@ func (w *Plan) refuseWaits() error {
 	}
 	name := w.steps[i].name()
 	return NotRewindable(Refuse(history.ObjectionDecision, "the wait %q may end at a fixed time, which leaves the new result of %q less time, or none; "+
-		"add --redo %[3]s if it is for a duration; or add --keep-result %[3]s if it may end as before", name, w.redone[0].name(), shell.Join([]string{name})))
+		"add --redo %[3]s if it is for a duration; or add --keep-result %[3]s if it may end as before", name, w.renewed[0].name(), shell.Join([]string{name})))
 }
