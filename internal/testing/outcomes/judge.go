@@ -242,7 +242,8 @@ func (j judge) allowed(path string) (all cause) {
 		allow(passing, s.has(Busy, AnswerLost))
 		allow(badPayload, canceledCodec.excuses(s.has(activities...) && slices.Contains(j.met, CodecOutage)))
 	}
-	givesUp := askedFor.excuses(s.has(AtMostOnce, ScheduleToClose, Retry, RetryWith) || s.isAlwaysLate()) || all&canceled != 0 || j.keptFailure(s)
+	givesUp := askedFor.excuses(s.has(AtMostOnce, ScheduleToClose, Retry, RetryWith) || s.isAlwaysLate()) || all&canceled != 0 ||
+		s.has(Local) && j.keptFailure(s) // only the code records the attempts of default retries, so only these can be kept
 	allow(troubled, s.has(Unavailable, BrokenOff) && givesUp)
 	allow(panicked, s.has(Panics) && givesUp)
 	allow(terminated, slices.Contains(j.met, Terminate))
