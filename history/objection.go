@@ -20,7 +20,9 @@ const (
 	// ObjectionParent refuses the rewind of a child alone, because its parent has got its outcome. [Guard].WithParents
 	// overcomes it, and [RunAgain] for the name of the child's orchestrator overrules it.
 	ObjectionParent Objection = "parent"
-	// ObjectionFrom says that [Guard].From names no single step, or is missing.
+	// ObjectionFrom says that the request does not fit the run. [Guard].From is missing, names no single step, or names
+	// one to which the run cannot go back, or not within its limits. Or a [Redo] reaches no step.
+	// Another point or another decision overcomes it.
 	ObjectionFrom Objection = "from"
 	// ObjectionOverlap lasts while another run of its schedule is open.
 	ObjectionOverlap Objection = "overlap"

@@ -170,7 +170,7 @@ func (w *rewinding) checkDropped() error {
 
 func refuseBeyond(n, most int, what string) error {
 	if n > most {
-		return fmt.Errorf("%w: %d %s; at most %d are allowed; go back to a later step, or restart it instead", history.ErrNotRewindable, n, what, most)
+		return rewind.NotRewindable(rewind.Refuse(history.ObjectionFrom, "%d %s; at most %d are allowed; go back to a later step, or restart it instead", n, what, most))
 	}
 	return nil
 }

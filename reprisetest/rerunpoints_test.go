@@ -252,3 +252,15 @@ func TestAmbiguousPointBesideAFailedLocalActivityIsRefused(t *testing.T) {
 		d.plans("ask", "chosen[from] pay:stays-failed ask:result-kept ask:result-kept")
 	})
 }
+
+// The payment comes before the point. In a job, the decision may be meant for other runs.
+func TestRedoThatReachesNoStepIsRefusedUnlessInAJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, summarize(nil))
+		d.is(d.start(), "2", "pay(a) ask(q) send(2)")
+		d.refuses("send redo pay", "--redo pay", "2")
+		d.refuses("send redo pai", "--redo pai", "2")
+		_, _, err := d.Client().StartJob(t.Context(), client.Filter{IDPrefix: "order"}, client.Change{Action: history.Rewind, Guard: backTo("send redo pay")}, client.AnyNumber())
+		d.is(err, "2", "send(2)")
+	})
+}

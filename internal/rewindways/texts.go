@@ -174,7 +174,7 @@ var objections = map[history.Objection]string{
 	history.ObjectionUndone:     "The undone steps must be redone or kept.",
 	history.ObjectionDecision:   "Steps or messages need your decision.",
 	history.ObjectionParent:     "An orchestration above it has used its outcome, or still may. Look at that one first.",
-	history.ObjectionFrom:       "It needs a single step to go back to.",
+	history.ObjectionFrom:       "It needs a single step to go back to, and decisions that fit.",
 	history.ObjectionOverlap:    "Another run of its schedule has not ended. Try again when it has.",
 	history.ObjectionDisplaced:  "A newer run has taken its place in its queue.",
 	history.ObjectionImpossible: "No choice overcomes that.",

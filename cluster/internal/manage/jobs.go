@@ -208,9 +208,9 @@ func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRew
 	}}
 }
 
-// inJob returns nil unless a job chooses points. If its filter is nil, that is read when it is needed.
+// inJob returns nil unless a job has a point or decisions. If its filter is nil, that is read when it is needed.
 func (rp *Repairs) inJob(id history.InstanceID, hub history.TaskHub, c history.Change, f *history.Filter) *preview.InJob {
-	if !c.HasPoint() && !c.Guard.With().WithParents {
+	if g := c.Guard.With(); !c.HasPoint() && !g.WithParents && len(g.Decisions) == 0 {
 		return nil
 	}
 	return &preview.InJob{ID: id, Matches: func(ctx context.Context, in *api.Instance) (bool, error) {

@@ -2,11 +2,13 @@ package preview
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/rewindways"
+	"github.com/reprise-run/reprise/internal/shell"
 )
 
 // claims reports whether an instance still claims its steps after a rewind, so that another rewind gives it
@@ -49,6 +51,17 @@ func ofDecisions(f api.Forecast, g *history.Guard) history.Preview {
 		s.add("It is suspended, so nothing runs until it is resumed.")
 	}
 	return history.Preview{Consequences: s, Plan: f.Rewind.Plan}
+}
+
+// refuseUnused objects to a redo that reaches no step, because the operator would take that step for repaired. The other
+// choices may be given as a precaution. The runs of a job differ, so there a redo may be meant for others.
+func (t *rewoundTree) refuseUnused() {
+	for _, d := range t.plan.Unused {
+		if t.out.Refusal == "" && t.from.Job == nil && d.Choice == history.Redo {
+			t.refuse(fmt.Sprintf("no step %q would run again; check its name in the plan, and go back far enough; or leave out --redo %s",
+				d.Step, shell.Join([]string{d.Step})), history.ObjectionFrom)
+		}
+	}
 }
 
 // ofGuard repeats for each decision what it does, and when it is right.

@@ -27,7 +27,7 @@ const refusedPatience = 500 * time.Millisecond
 type Source struct {
 	Forecast func(context.Context, api.ForecastRequest) (api.Forecast, error)
 	Status   func(context.Context, api.StatusRequest) (api.Instance, error)
-	// Job is set if a job asks that chooses points.
+	// Job is set if a job asks that has a point or decisions.
 	Job *InJob
 	// Reason is that of a rewind.
 	Reason string
@@ -109,6 +109,7 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 			t.refuse(text, history.ObjectionDecision)
 		}
 		t.refuseUnreached()
+		t.refuseUnused()
 	} else if t.sum.MoreChildren > 0 && t.out.Refusal == "" {
 		t.addUnread(fmt.Sprintf("%d of its sub-orchestrations were not read", t.sum.MoreChildren))
 	}
@@ -154,8 +155,8 @@ type rewoundTree struct {
 	firstRefusal              string
 	unread                    string // the first reason why the plan of a restart or a fork lacks steps
 	takenID                   string // see chosenids.go
-	// repeats counts the objections that the permission to repeat work would overrule, if the refusal begins with one.
 	followed                  bool   // a child has [history.ChildPoint].Followed
+	// repeats counts the objections that the permission to repeat work would overrule, if the refusal begins with one.
 	repeats int
 }
 
