@@ -62,3 +62,6 @@ func (p *Plan) UpdateObjections() {
 		p.Object(cmp.Or(olderObjections[code], code))
 	}
 }
+
+// OutOfReach says why a run may lack a step that it has made.
+const OutOfReach = "a rewind reaches no step from before a continue-as-new, and none of a purged sub-orchestration"

@@ -86,9 +86,7 @@ func (r *Record) Guard() *history.Guard {
 // guardOptions returns the options for the plan of a rewind.
 func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Options, error) {
 	options := rewind.Options{Choice: o.Undone, Guard: o.Guard.With(), Below: o.Below, Followed: o.Followed}
-	// Without a point, the rewind of a canceled run can only be meant to take that back.
-	options.KeepsCancellation = !o.WithParent && (r.Status == history.Failed || options.Guard.From != "")
-	options.FailuresOnly = o.BelowRerunLevel
+	options.KeepsCancellation, options.FailuresOnly = !o.WithParent, o.BelowRerunLevel
 	if r.guard == nil {
 		return options, nil
 	}

@@ -149,12 +149,15 @@ func decisionText(c history.Choice, s history.PlannedStep, p *history.Plan) stri
 	case c == history.RunAgain:
 		return fmt.Sprintf("Run %q now. Choose this only if no later step depends on its outcome. "+
 			"If one has replaced it, the work is done twice. If one was a refund, the work is not paid for", s.Name)
+	case c == history.Redo && s.Kind == history.StepChild:
+		return fmt.Sprintf("Start %q anew. All its steps act a second time, so if one is a payment, refund the first one yourself", s.Name)
 	case c == history.Redo:
 		return fmt.Sprintf("Run %q again, with a new idempotency key. Check first that its service acts again: one that goes by the order number does not", s.Name)
 	case c == history.Drop:
 		return fmt.Sprintf("Drop %q. Choose this if it has answered the old result, like an approval. Its sender must send it again, with another message ID", s.Name)
 	case c == history.Deliver && s.Kind == history.StepChild:
-		return fmt.Sprintf("Let %q keep its messages and expired waits. Choose this only if they hold whatever the new result is", s.Name)
+		return fmt.Sprintf("Keep %q as it is. Choose this if it had no messages or expired waits, or if they hold whatever the new result is. "+
+			"If it still runs, it goes on with its old input", s.Name)
 	case c == history.Deliver:
 		return fmt.Sprintf("Deliver %q again. Choose this only if it holds whatever the new result is", s.Name)
 	case s.Kind == history.StepReply:

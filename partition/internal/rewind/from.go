@@ -46,9 +46,9 @@ var ErrOnlyFailures = Refuse(history.ObjectionFrom, "only a failed run can go ba
 func (p *Past) pointOf(g *history.Guard) (step, error) {
 	switch found := p.stepsAt(g); {
 	case len(found) == 0 && g.Pick == history.PickRelease:
-		return nil, Refuse(history.ObjectionFrom, "release %q has run none of its steps", g.From)
+		return nil, Refuse(history.ObjectionFrom, "release %q has run none of its steps; %s", g.From, history.OutOfReach)
 	case len(found) == 0:
-		return nil, Refuse(history.ObjectionFrom, "it has no step %q to go back to; the plan lists its steps", g.From)
+		return nil, Refuse(history.ObjectionFrom, "it has no step %q to go back to; %s", g.From, history.OutOfReach)
 	case g.Pick == history.PickLast:
 		return found[len(found)-1], nil
 	case g.Pick != "" || len(found) == 1:

@@ -65,7 +65,7 @@ func (w *Plan) askAboutChildren(unused []history.Decision) (lines []history.Plan
 			Fate: history.FateDecide, Reason: history.ReasonMessage, Choices: []history.Choice{history.Deliver},
 		}
 		if s.Before == history.WasCompleted && m.rewind != 0 && w.mayRedo(w.Past.Decisions[s.Number]) {
-			line.Choices = []history.Choice{history.Redo, history.Deliver}
+			line.Choices = []history.Choice{history.Deliver, history.Redo}
 		}
 		lines, named[s.Name] = append(lines, line), true
 	}
@@ -78,10 +78,10 @@ func (w *Plan) RefuseLaterChildren() error {
 	if len(lines) == 0 {
 		return nil
 	}
-	s, name, advice := lines[0], shell.Join([]string{lines[0].Name}), "if so, rewind that one first"
+	s, name, advice := lines[0], shell.Join([]string{lines[0].Name}), "if it must not go on with the old result, cancel or terminate it first"
 	if slices.Contains(s.Choices, history.Redo) {
-		advice = "to start that one anew with all its steps, add --redo " + name
+		advice = "only if all its steps may act a second time, add --redo " + name
 	}
 	return NotRewindable(Refuse(history.ObjectionDecision, "its sub-orchestration %q ran after %q, so its messages and expired waits may be answers to the old result; "+
-		"%s; add --deliver %s if they hold for the new result, too", s.Target, w.renewed[0].name(), advice, name))
+		"add --deliver %s if it had none, or if they hold for the new result, too; %s", s.Target, w.renewed[0].name(), name, advice))
 }

@@ -56,7 +56,7 @@ func (w *Plan) whyCanceled() string {
 		return ""
 	}
 	if w.Past.End.Status != history.Failed {
-		return "it was canceled or terminated after that step, and would forget that and do the rest of its work; add --allow-repeats to take that back"
+		return "it was canceled or terminated, and would forget that and do the rest of its work; add --allow-repeats to take that back"
 	}
 	return "it was canceled before it failed, and would forget that and do the rest of its work; " +
 		"if the cleanup of a sub-orchestration has failed, rewind that one; otherwise finish its cleanup by hand, or add --allow-repeats to take the cancellation back"

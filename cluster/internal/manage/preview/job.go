@@ -81,7 +81,7 @@ func (s *consequences) ofRewinds(f JobFacts) {
 	s.addIf(partly, "The numbers below are those of the newest %d.", n.Checked)
 	s.addIf(!partly && f.Changes() < f.Matched, "In all, %d match the filters. The numbers below count among all of them.", f.Matched)
 	s.ofGuard(f.Change.Guard, n.Plan())
-	s.addIf(n.Missing > 0, "%d of them would be skipped, because they have no such step.", n.Missing)
+	s.addIf(n.Missing > 0, "%d of them would be skipped, because they have no such step: %s.", n.Missing, history.OutOfReach)
 	s.addIf(n.Stops > 0, "%d of them have not ended, and would be stopped first. Their running steps count as unknown.", n.Stops)
 	s.addIf(n.WithParent > 0, "%d of them would be left to the rewinds of their parents. Check afterwards whether these have reached them.", n.WithParent)
 	s.addIf(n.Uncancels > 0, "%d of them would forget a cancellation, and do the rest of the work.", n.Uncancels)

@@ -11,17 +11,17 @@ import (
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
-// checkOpenChildren takes the choice to keep a failure from the children that still run. Their parent would undo or
-// replace a step that goes on acting. It returns the refusal if the operator has made that choice.
+// checkOpenChildren keeps a parent from going on without a child that still runs. It would undo or replace a step that goes
+// on acting. So such a child has no failure to keep, and cannot be ignored. It returns the refusal of these choices.
 func checkOpenChildren(ctx context.Context, root api.InstanceRef, p *history.Plan, g *history.Guard, from Source) (refusal string, err error) {
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		chosen := g.Has(history.KeepFailure, s.Name)
-		if s.Instance == root.ID {
-			chosen = g.Chooses(history.KeepFailure, s.Number, s.Name)
+		chosen := func(c history.Choice) bool {
+			return g.Has(c, s.Name) || s.Instance == root.ID && g.Chooses(c, s.Number, s.Name)
 		}
+		fails := chosen(history.KeepFailure) || slices.Contains(s.Choices, history.KeepFailure)
 		if s.Kind != history.StepChild || s.Target == "" || s.Before == history.WasCompleted || s.Before == history.WasNotAsked ||
-			!chosen && !slices.Contains(s.Choices, history.KeepFailure) {
+			!fails && !chosen(history.Ignore) {
 			continue
 		}
 		child, err := from.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: root.Hub, ID: s.Target}})
@@ -30,10 +30,16 @@ func checkOpenChildren(ctx context.Context, root api.InstanceRef, p *history.Pla
 		} else if err != nil {
 			return "", fmt.Errorf("read its sub-orchestration %q: %w", s.Target, err)
 		}
-		if s.Choices = []history.Choice{history.RunAgain}; chosen {
+		if fails {
+			s.Choices = []history.Choice{history.RunAgain}
+		}
+		if chosen(history.KeepFailure) {
 			s.Fate, s.Reason = history.FateDecide, history.ReasonOvertaken
 			refusal = fmt.Sprintf("its sub-orchestration %q still runs, so it has no failure to keep; end it first; to wait for it, use --run-again %s",
 				s.Target, shell.Join([]string{s.Name}))
+		} else if chosen(history.Ignore) {
+			refusal = fmt.Sprintf("its sub-orchestration %q still runs, and would act beside the steps that replace it; "+
+				"cancel or terminate that one, and then repeat this command", s.Target)
 		}
 	}
 	return refusal, nil

@@ -248,13 +248,12 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	if err := printList(p.Stdout, page.Instances, f, len(f.Where) > 0); err != nil {
 		return err
 	}
-	if changes := job.Changes(); changes < total {
+	if changes := job.Changes(); job.Refusal != "" {
+		p.Note("%s", job.Refusal)
+	} else if changes < total {
 		p.Note("would %s %d of the %d orchestrations that match; nothing was changed", action, changes, total)
 	} else {
 		p.Note("would %s %d orchestrations; nothing was changed", action, changes)
-	}
-	if job.Refusal != "" {
-		p.Note("%s", job.Refusal)
 	}
 	if n := len(page.Instances); int64(n) < total {
 		p.Note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, p.Hint(c, "list"), total, filterText(f))
