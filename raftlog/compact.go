@@ -84,10 +84,10 @@ func (h *Host) Compact(ctx context.Context, through map[GroupID]uint64) error {
 		return err
 	}
 	defer h.compactions.Hurry()()
-	if err := h.compactIntact(ctx, h.log.db, h.log.db.Flush); err != nil {
+	if err := h.compactIntact(ctx, h.log.db); err != nil {
 		return err
 	}
-	return h.compactIntact(ctx, h.state, h.flusher.flush)
+	return h.compactIntact(ctx, h.state)
 }
 
 // hasApplied reports whether the replica has applied an entry of the log. One that never runs again counts, too.
@@ -135,7 +135,7 @@ func (h *Host) dropRecycled() error {
 		if err := h.log.db.LogData([]byte{0}, pebble.Sync); err != nil {
 			return fmt.Errorf("write to the log store: %w", err)
 		}
-		if err := h.log.db.Flush(); err != nil {
+		if err := h.flushStore(h.log.db); err != nil {
 			return fmt.Errorf("flush log store: %w", err)
 		}
 	}
@@ -143,10 +143,10 @@ func (h *Host) dropRecycled() error {
 }
 
 // compactStore writes all tables of a store again, and waits until the old ones are deleted.
-func compactStore(ctx context.Context, db *pebble.DB, flush func() error) error {
+func (h *Host) compactStore(ctx context.Context, db *pebble.DB) error {
 	first, last := groupStart(0), groupStart(^GroupID(0)-1) // no group has rows there
 	// Pebble only moves a table that overlaps no other. So this makes one that overlaps all.
-	err := errors.Join(db.Delete(first, pebble.NoSync), db.Delete(last, pebble.NoSync), flush())
+	err := errors.Join(db.Delete(first, pebble.NoSync), db.Delete(last, pebble.NoSync), h.flushStore(db))
 	if err != nil {
 		return fmt.Errorf("compact a store: %w", err)
 	}

@@ -205,9 +205,18 @@ func (d *damagedFiles) preventStall() {
 	}
 }
 
+// flushStore flushes a store, unless the host has failed. Several flushes can follow each other before the watcher of
+// damaged files looks again, so each looks for itself.
+func (h *Host) flushStore(db *pebble.DB) error {
+	if h.files.preventStall(); h.failed() {
+		return ErrClosed
+	}
+	return db.Flush()
+}
+
 // compactIntact compacts a store, until any compaction fails on a damaged file. It would wait for ever behind one
 // that Pebble repeats.
-func (h *Host) compactIntact(ctx context.Context, db *pebble.DB, flush func() error) (err error) {
+func (h *Host) compactIntact(ctx context.Context, db *pebble.DB) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	watched := make(chan struct{})
 	go func() {
@@ -216,7 +225,7 @@ func (h *Host) compactIntact(ctx context.Context, db *pebble.DB, flush func() er
 		for before := h.files.failures.Load(); h.files.failures.Load() == before && chans.Sleep(ctx, damagedWatchPause); {
 		}
 	}()
-	err = compactStore(ctx, db, flush)
+	err = h.compactStore(ctx, db)
 	cancel()
 	<-watched
 	if problem := h.FileProblem(); err != nil && problem != "" {

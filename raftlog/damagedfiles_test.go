@@ -270,25 +270,31 @@ func TestFailingCompactionsRetireTheHost(t *testing.T) {
 
 // No time passes between these flushes, so the watcher of damaged files does not look. Pebble would block one for ever.
 func TestQuickFlushesRetireTheHost(t *testing.T) {
-	withLeaderOfThree(t, nil, func(t *testing.T, n, _ *testNode) {
-		path := n.fill("state", "row", 20)
-		n.flipAt(path, 50)
-		for n.host.files.failures.Load() == 0 {
-			n.fill("state", "row", 1)
-			synctest.Wait()
-		}
-		for !n.host.failed() {
-			if isLevel0Above(n.host.state, n.host.storeOptions(), 100) {
-				t.Fatal("the store blocks all writes")
-			}
-			err := errors.Join(n.host.state.Delete(groupEnd(1), pebble.NoSync), n.host.flusher.flush())
-			if err != nil && !errors.Is(err, ErrClosed) {
-				t.Fatal(err)
-			}
-		}
-		time.Sleep(time.Second) // until the replicas have stopped
-		n.wantDamaged(true, path)
-	})
+	for name, flush := range map[string]func(*Host) error{
+		"snapshots": func(h *Host) error { return errors.Join(h.state.Delete(groupEnd(1), pebble.NoSync), h.flusher.flush()) },
+		"wipes":     func(h *Host) error { return h.wipeState(2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLeaderOfThree(t, nil, func(t *testing.T, n, _ *testNode) {
+				path := n.fill("state", "row", 20)
+				n.flipAt(path, 50)
+				for n.host.files.failures.Load() == 0 {
+					n.fill("state", "row", 1)
+					synctest.Wait()
+				}
+				for i := 0; !n.host.failed(); i++ {
+					if isLevel0Above(n.host.state, n.host.storeOptions(), 100) || i == 100 {
+						t.Fatalf("the host still runs after %d flushes", i)
+					}
+					if err := flush(n.host); err != nil && !errors.Is(err, ErrClosed) {
+						t.Fatal(err)
+					}
+				}
+				time.Sleep(time.Second) // until the replicas have stopped
+				n.wantDamaged(true, path)
+			})
+		})
+	}
 }
 
 func TestStartWithADamagedFile(t *testing.T) {

@@ -61,10 +61,7 @@ func (f *flusher) flush() error {
 	f.mu.Lock()
 	f.next = nil // later callers may have applied something that this flush misses
 	f.mu.Unlock()
-	f.host.files.preventStall() // several flushes can follow each other before the watcher looks again
-	if f.host.failed() {
-		round.err = ErrClosed
-	} else if err := f.host.state.Flush(); err != nil {
+	if err := f.host.flushStore(f.host.state); err != nil {
 		round.err = fmt.Errorf("flush state store: %w", err)
 		f.host.fatal(round.err)
 	}

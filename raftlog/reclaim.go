@@ -256,7 +256,7 @@ func (r *reclaimer) collectGarbage() error {
 	if disk.AvailBytes < 2*uint64(live) { // a failed write would end the node
 		return fmt.Errorf("a compaction of the logs needs %d free bytes, and the disk has %d", 2*live, disk.AvailBytes)
 	}
-	return h.compactIntact(context.Background(), h.log.db, h.log.db.Flush)
+	return h.compactIntact(context.Background(), h.log.db)
 }
 
 // liveBytes returns about how many bytes of the tables belong to a log, also to that of a replica that does not run.
