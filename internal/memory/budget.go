@@ -7,8 +7,8 @@ const (
 	Unlimited = 1 << 53
 	// maxGuessedStores bounds the stores of an embedded node for which nobody has set a limit.
 	maxGuessedStores = 256 << 20
-	// minFromWorkers has room for two payloads of 16 MiB, so that one slow worker holds up no other.
-	minFromWorkers = 33 << 20
+	// largestPayload is history.MaxPayloadBytes, and forLargePayloads the budget that the manual demands for such ones.
+	largestPayload, forLargePayloads = 32 << 20, 512 << 20
 )
 
 // Budget is the memory of one node, divided into shares. Copies of it have the same pools. In the zero
@@ -81,8 +81,17 @@ func Divide(total int64) Budget {
 		Reads:        NewPool(4 * part),
 		Answers:      NewPool(part),
 		ToWorkers:    NewPool(part),
-		FromWorkers:  NewPool(max(3*part, minFromWorkers)),
+		FromWorkers:  NewPool(max(3*part, minFromWorkers(total))),
 	}
 	b.Heap = newHeap(b)
 	return b
+}
+
+// minFromWorkers has room for two of the largest payloads, so that one slow worker holds up no other. A smaller budget
+// can afford only one of them, or two of half the size.
+func minFromWorkers(total int64) int64 {
+	if total < forLargePayloads {
+		return largestPayload + 1<<20
+	}
+	return 2*largestPayload + 1<<20
 }
