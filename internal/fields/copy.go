@@ -1,6 +1,7 @@
 package fields
 
 import (
+	"encoding"
 	"encoding/json"
 	"math"
 	"reflect"
@@ -11,13 +12,13 @@ import (
 )
 
 // Copy returns what a value becomes if it is encoded as JSON, decoded, and passed to [Plan.MakeExact]. It is several
-// times faster than that, and calls no method of the value. from and to are pointers to the plan's type, and they
-// share nothing that can change.
+// times faster than that, and calls no methods but those of [isCheckedText]. from and to are pointers to the plan's type,
+// and they share nothing that can change.
 //
 // Copy returns nil unless it is sure that the trip would succeed, that [Plan.Lost] would find nothing, and that the JSON
 // would have at most maxBytes. The caller must then make the trip.
 func (p *Plan) Copy(from any, maxBytes int) (to any) {
-	if p.has&(isOwn|isOdd) != 0 {
+	if p.has&isOdd != 0 {
 		return nil
 	}
 	return p.copyWith(copier{room: maxBytes}, from)
@@ -71,7 +72,7 @@ func (c *copier) value(p *Plan, to, from reflect.Value, depth int) bool {
 	switch from.Kind() {
 	case reflect.String:
 		to.SetString(from.String())
-		return c.text(from.String())
+		return c.text(from, p.is == isOwn)
 	case reflect.Float32, reflect.Float64:
 		f := from.Float()
 		to.SetFloat(f)
@@ -98,9 +99,26 @@ func (c *copier) value(p *Plan, to, from reflect.Value, depth int) bool {
 	return true
 }
 
-func (c *copier) text(s string) bool {
-	c.room -= charBytes * len(s)
-	return utf8.ValidString(s)
+func (c *copier) text(v reflect.Value, hasMethods bool) bool {
+	c.room -= charBytes * v.Len()
+	return utf8.ValidString(v.String()) && (!hasMethods || survivesItsMethods(v))
+}
+
+// isCheckedText reports whether a type is a string with only the methods MarshalText and UnmarshalText, like reprise.Blob.
+func isCheckedText(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	return t.Kind() == reflect.String && !jsonrules.EncodesJSON(pointer) && !jsonrules.DecodesJSON(pointer) &&
+		t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) && !pointer.Implements(reflect.TypeFor[encoding.TextAppender]()) &&
+		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+}
+
+// survivesItsMethods reports whether both methods of such a string accept it, and leave it as it is.
+func survivesItsMethods(v reflect.Value) (same bool) {
+	defer func() { _ = recover() }() // the trip through JSON reports it
+	back := reflect.New(v.Type())
+	text, err := v.Interface().(encoding.TextMarshaler).MarshalText()
+	return err == nil && string(text) == v.String() &&
+		back.Interface().(encoding.TextUnmarshaler).UnmarshalText(text) == nil && back.Elem().String() == v.String()
 }
 
 // copyTime keeps what RFC 3339 has of a time.
@@ -184,11 +202,13 @@ func (c *copier) items(item *Plan, to, from reflect.Value, depth int) bool {
 func (c *copier) entries(p *Plan, to, from reflect.Value, depth int) bool {
 	to.Set(reflect.MakeMapWithSize(p.t, from.Len()))
 	key, item, copied := reflect.New(p.t.Key()).Elem(), reflect.New(p.elem.t).Elem(), reflect.New(p.elem.t).Elem()
+	checksKeys := !c.again && key.Kind() == reflect.String
+	hasMethods := checksKeys && key.Type().NumMethod() > 0 && isCheckedText(key.Type())
 	for it := from.MapRange(); it.Next(); {
 		key.SetIterKey(it)
 		item.SetIterValue(it)
 		copied.SetZero()
-		if c.room -= partBytes; !c.again && key.Kind() == reflect.String && !c.text(key.String()) || !c.value(p.elem, copied, item, depth) {
+		if c.room -= partBytes; checksKeys && !c.text(key, hasMethods) || !c.value(p.elem, copied, item, depth) {
 			return false
 		}
 		to.SetMapIndex(key, copied)
@@ -201,7 +221,7 @@ type zeroer interface{ IsZero() bool }
 // isOddType reports whether encoding/json refuses a type, or has rules for it that [Plan.Copy] does not follow. It does
 // not look at the parts.
 func isOddType(t reflect.Type) bool {
-	if t == reflect.TypeFor[json.Number]() {
+	if t == reflect.TypeFor[json.Number]() || codesItself(t) && !isCheckedText(t) {
 		return true
 	}
 	switch t.Kind() {
@@ -213,7 +233,7 @@ func isOddType(t reflect.Type) bool {
 		return t.Name() != "" // it has no methods, but a time behind it does
 	case reflect.Map:
 		key := t.Key().Kind()
-		return codesItself(t.Key()) || key != reflect.String && (key < reflect.Int || key > reflect.Uintptr)
+		return codesItself(t.Key()) && !isCheckedText(t.Key()) || key != reflect.String && (key < reflect.Int || key > reflect.Uintptr)
 	}
 	return false
 }
@@ -222,7 +242,11 @@ func isOddType(t reflect.Type) bool {
 func isOddField(f reflect.StructField, tag jsonrules.Tag) bool {
 	for _, option := range tag.Options {
 		switch option {
-		case "omitempty", "string", "":
+		case "omitempty", "":
+		case "string":
+			if isCheckedText(pointee(f.Type)) {
+				return true
+			}
 		case "omitzero":
 			asks := f.Type.Implements(reflect.TypeFor[zeroer]()) || reflect.PointerTo(f.Type).Implements(reflect.TypeFor[zeroer]())
 			if asks && pointee(f.Type) != reflect.TypeFor[time.Time]() {

@@ -2,6 +2,7 @@ package fields
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -36,9 +37,22 @@ type (
 	// oddIsZero is omitted although it has a value.
 	oddIsZero int
 	octet     uint8
+	// word has methods that refuse some texts, and change others.
+	word string
 )
 
 func (n oddIsZero) IsZero() bool { return n%2 == 1 }
+
+func (w word) MarshalText() ([]byte, error) {
+	return []byte(strings.ToLower(string(w))), new(word).UnmarshalText([]byte(w))
+}
+
+func (w *word) UnmarshalText(text []byte) error {
+	if *w = word(strings.TrimSpace(string(text))); strings.Contains(string(*w), " ") {
+		return errors.New("several words")
+	}
+	return nil
+}
 
 // samples has values for each leaf of a generated type. Many do not survive JSON.
 var samples = func() [][]any {
@@ -48,6 +62,8 @@ var samples = func() [][]any {
 		{true}, {7, math.MinInt64}, {uint64(math.MaxUint64)}, {oddIsZero(1), oddIsZero(2)},
 		{0.1, 1e21, -1.2345678901234567e-7, math.NaN(), math.Inf(1), math.Copysign(0, -1)}, {float32(0.1)},
 		{"text", "null", "<\"\x00\u2028ü>", "\ufffd", "\xff", strings.Repeat("<", 200)},
+		{word("plain"), word("null"), word("Upper"), word(" padded"), word("two words"), word("\xff")},
+		{map[word]bool{"plain": true}, map[word]bool{" padded": true}, map[word]bool{"two words": true}},
 		{[]byte{}, []byte{0, 255}}, {[]octet{1}}, {[3]byte{255, 255, 255}},
 		{
 			now, now.UTC(), zero, now.In(time.FixedZone("y", -5*3600-1800)), now.In(time.FixedZone("z", 61)), now.In(time.FixedZone("w", 0)),
@@ -152,6 +168,15 @@ func addresses(v reflect.Value, seen map[uintptr]bool) (unshared bool) {
 		}
 	}
 	return unshared
+}
+
+// A reprise.Blob is such a type.
+func TestCopyOfATextThatChecksItself(t *testing.T) {
+	type state struct{ Files map[word][]word }
+	from := &state{map[word][]word{"a": {"b", ""}}}
+	if got := PlanOf(reflect.TypeFor[state]()).Copy(from, math.MaxInt); !reflect.DeepEqual(got, from) {
+		t.Errorf("the copy is %v", got)
+	}
 }
 
 func TestCopyIsATripThroughJSON(t *testing.T) {
