@@ -9,8 +9,12 @@ import (
 	"time"
 )
 
-// entryPatience is how long values wait for their entry. After that, the leader may have to send them again.
-const entryPatience = time.Minute
+const (
+	// entryPatience is how long values wait for their entry. After that, the leader may have to send them again.
+	entryPatience = time.Minute
+	// slowestEntry is how long they wait while further values come. The largest entry needs that at 14 KB/s.
+	slowestEntry = time.Hour
+)
 
 // uses says who needs a file.
 type uses struct {
@@ -47,7 +51,8 @@ type traffic struct{ wrote, claimed time.Time }
 // awaitsEntry reports whether values of a file may still get their entry. On a slow link, that comes long after its first
 // value. So the time counts from the group's last write, unless another entry has come since.
 func (t traffic) awaitsEntry(u *uses) bool {
-	return time.Since(u.unclaimed) < entryPatience || u.unclaimed.After(t.claimed) && time.Since(t.wrote) < entryPatience
+	waited := time.Since(u.unclaimed)
+	return waited < entryPatience || waited < slowestEntry && u.unclaimed.After(t.claimed) && time.Since(t.wrote) < entryPatience
 }
 
 // Pin keeps a file, and lets its values be claimed, until unpin is called. The file need not exist yet.
