@@ -33,6 +33,11 @@ func TestBlobsIn(t *testing.T) {
 	if got := maps.Collect(BlobsIn([]byte(text))); !maps.Equal(got, want) {
 		t.Errorf("found %v; want %v", got, want)
 	}
+	for before := range blobRunStep {
+		if got := BlobList([]byte(strings.Repeat(" ", before) + string(a))); string(got) != string(a) {
+			t.Errorf("behind %d bytes, the list is %s", before, got)
+		}
+	}
 	if got := string(BlobList([]byte(text))); got != string(a+b) {
 		t.Errorf("the list is %s", got)
 	}
@@ -41,7 +46,7 @@ func TestBlobsIn(t *testing.T) {
 func TestBlobsInBase64(t *testing.T) {
 	id := NewBlobID(7, [14]byte{0xff, 13: 0xff})
 	for _, encoding := range []*base64.Encoding{base64.StdEncoding, base64.RawURLEncoding} {
-		for before := range 6 {
+		for before := range 3 * blobRunStep {
 			for _, after := range []string{"", "-12", "\xff"} {
 				if after == "\xff" && encoding != base64.StdEncoding {
 					continue // a name goes on with a dash

@@ -3,7 +3,9 @@ package history
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"iter"
+	"slices"
 )
 
 // blobForm is a way in which an ID appears in bytes: as it is, or inside base64, which JSON makes of each []byte. There it
@@ -51,6 +53,9 @@ type BlobPlace struct{ From, To int }
 // BlobsIn yields the blobs that any bytes name, plainly or in base64. The order is not that of their places.
 func BlobsIn(data []byte) iter.Seq2[BlobPlace, BlobID] {
 	return func(yield func(BlobPlace, BlobID) bool) {
+		if !mayNameBlobs(data) {
+			return
+		}
 		for i := range blobForms {
 			f := &blobForms[i]
 			for at := 0; at+f.length <= len(data); at++ {
@@ -64,6 +69,34 @@ func BlobsIn(data []byte) iter.Seq2[BlobPlace, BlobID] {
 			}
 		}
 	}
+}
+
+// Each form begins with 12 fixed bytes. So it has 9 runs of four known bytes, and one of them begins at a multiple of 9.
+const blobRunStep = 9
+
+// blobRuns has these runs, and blobRunHashes is true at their hashes.
+var blobRuns, blobRunHashes = func() (runs []uint32, hashes *[1 << 12]bool) {
+	hashes = new([1 << 12]bool)
+	for _, f := range blobForms {
+		fixed := append([]byte(blobPrefix[:f.lead]), f.anchor...)
+		for at := range blobRunStep {
+			run := binary.LittleEndian.Uint32(fixed[at:])
+			runs, hashes[hashOfRun(run)] = append(runs, run), true
+		}
+	}
+	return runs, hashes
+}()
+
+func hashOfRun(run uint32) uint32 { return run * 0x9e3779b1 >> 20 }
+
+// mayNameBlobs is many times faster than a search. Each result of an activity passes it, and few name a blob.
+func mayNameBlobs(data []byte) bool {
+	for at := 0; at+4 <= len(data); at += blobRunStep {
+		if run := binary.LittleEndian.Uint32(data[at:]); blobRunHashes[hashOfRun(run)] && slices.Contains(blobRuns, run) {
+			return true
+		}
+	}
+	return false
 }
 
 // BlobAround returns the place of the ID that has bytes on both sides of a cut.
