@@ -70,7 +70,7 @@ func DecodeFromGRPC(data []byte, message any, decode func(json []byte, into any)
 	return err
 }
 
-// BlobsIn returns the blobs that the bytes in a request name, each once.
+// BlobsIn returns the blobs that the bytes and texts in a request name, each once.
 func BlobsIn(request any) []history.BlobID {
 	ids := appendBlobs(nil, reflect.ValueOf(request))
 	slices.Sort(ids)
@@ -81,9 +81,15 @@ func appendBlobs(ids []history.BlobID, v reflect.Value) []history.BlobID {
 	switch k := v.Kind(); {
 	case k == reflect.Pointer || k == reflect.Interface:
 		return appendBlobs(ids, v.Elem())
+	case k == reflect.String && v.Len() >= history.BlobIDBytes:
+		return appendBlobs(ids, reflect.ValueOf([]byte(v.String())))
 	case k == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
 		for _, id := range history.BlobsIn(v.Bytes()) {
 			ids = append(ids, id)
+		}
+	case k == reflect.Map && v.Len() > 0:
+		for it := v.MapRange(); it.Next(); {
+			ids = appendBlobs(appendBlobs(ids, it.Key()), it.Value())
 		}
 	case k == reflect.Slice:
 		for i := range v.Len() {
@@ -116,11 +122,13 @@ type ReadBlobRequest struct {
 	Number    int
 }
 
-// NameBlobsRequest tells it that a request has named some blobs.
+// NameBlobsRequest tells it that rows have got the names of some blobs.
 type NameBlobsRequest struct {
 	Partition uint32
 	Hub       history.TaskHub
 	Blobs     []history.BlobID
+	// OnlyUploads leaves out the blobs of activities, and those whose names were stored before.
+	OnlyUploads bool
 }
 
 // LooseBlobsRequest asks it for a page of the blobs that only a name can keep.

@@ -50,10 +50,10 @@ type Blob struct {
 	// Done is set when the last piece is stored, and so all others. Size is then that of the content.
 	Done bool
 	Size int64
-	// Used is when a piece was last written, or a request has last named the blob. It rises with each.
+	// Used is when a piece was last written, or a caller has last carried the name to a row. It rises with each.
 	Used time.Time
-	// Named is set once a request has named the blob.
-	Named bool
+	// Carried is set once a caller has done that.
+	Carried bool
 	// Writer is the token of the attempt that has written the blob, or has got it as progress; empty for a client.
 	Writer string
 	// Attempt is [Activity].Attempt of that activity at the time; 0 if it was not pending.
@@ -69,7 +69,7 @@ func (b *Blob) fields(c *pack.Codec) {
 	c.Bool(&b.Done)
 	pack.Number(c, &b.Size)
 	c.Time(&b.Used)
-	c.Bool(&b.Named)
+	c.Bool(&b.Carried)
 	pack.Text(c, &b.Writer)
 	pack.Number(c, &b.Attempt)
 	c.Bool(&b.NamesOthers)
@@ -188,11 +188,20 @@ func ReadBlobPiece(r Reader, a BlobAddress, number int) (p history.BlobPiece, er
 	return p, err
 }
 
-// NoteBlobNamed records that a request has named a blob, if that exists.
-func NoteBlobNamed(s Store, a BlobAddress, now time.Time) error {
+// isUpload reports whether a client has written the blob, and no row is known to have had its name.
+func (b *Blob) isUpload() bool { return b.Done && !b.Carried && b.Writer == "" }
+
+// IsUpload reports whether a blob waits for its client to store the name.
+func IsUpload(r Reader, a BlobAddress) (bool, error) {
+	b, err := readBlob(r, a)
+	return b.isUpload(), err
+}
+
+// NoteBlobCarried records that a caller has carried the name of a blob to a row, if the blob exists.
+func NoteBlobCarried(s Store, a BlobAddress, now time.Time) error {
 	b, err := readBlob(s, a)
 	if err == nil && b.Done {
-		b.Named = true
+		b.Carried = true
 		b.use(s, a, now)
 	}
 	return err

@@ -95,7 +95,7 @@ func TestBlobsAreKeptForTheirClients(t *testing.T) {
 	if got := searchRows(t, s); !slices.Equal(got, []history.BlobID{inner}) {
 		t.Errorf("the rows of the blob name %v", got)
 	}
-	if err := NoteBlobNamed(s, someBlob, blobTime); err != nil {
+	if err := NoteBlobCarried(s, someBlob, blobTime); err != nil {
 		t.Fatal(err)
 	}
 	if gone, err := DeleteLooseBlob(s, 1, listed); gone || err != nil {
@@ -160,7 +160,7 @@ func TestGoldenBlobs(t *testing.T) {
 	writer := history.AttemptToken{Hub: someBlob.Hub, Instance: "a", Execution: "ff", TaskID: 2, Fence: history.Fence{Epoch: 3, N: 4}}.String()
 	putPiece(t, s, history.BlobPiece{Token: writer, Names: []byte(history.NewBlobID(8, [14]byte{8}))})
 	putPiece(t, s, history.BlobPiece{Token: writer, Number: 1, Last: true})
-	if err := NoteBlobNamed(s, someBlob, blobTime.Add(time.Second)); err != nil {
+	if err := NoteBlobCarried(s, someBlob, blobTime.Add(time.Second)); err != nil {
 		t.Fatal(err)
 	}
 	datadriven.RunTest(t, "testdata/blobs.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {

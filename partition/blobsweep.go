@@ -13,7 +13,7 @@ import (
 // deletes those that it has not found and that nobody has used since the list.
 
 const (
-	// blobUploadTime is how long the blob of a client is kept until a request names it.
+	// blobUploadTime is how long the blob of a client is kept until a row has the name.
 	blobUploadTime = 24 * time.Hour
 	// blobGrace is how long a client may pause between two pieces, and between two requests that name a blob.
 	blobGrace = time.Hour
@@ -32,6 +32,8 @@ type LooseBlob struct {
 // LooseBlobs is a page of the loose blobs of a partition.
 type LooseBlobs struct {
 	Blobs []LooseBlob
+	// Uploads are kept for their clients, but only until a search finds their names.
+	Uploads []LooseBlob
 	// Next is where the next page begins; nil: there is none.
 	Next []byte
 }
@@ -56,13 +58,17 @@ func ListLooseBlobs(r Reader, partition uint32, from []byte, now time.Time, eage
 		return page, err
 	}
 	for i, b := range records {
+		listed := LooseBlob{found[i].Hub, found[i].ID, rows.Nanos(b.Used), b.End, b.NamesOthers}
 		if lease := b.lease(eager); lease > 0 && now.Sub(b.Used) < lease {
+			if b.isUpload() {
+				page.Uploads = append(page.Uploads, listed)
+			}
 			continue
 		}
 		if open, err := b.writerIsOpen(r, partition); err != nil {
 			return page, fmt.Errorf("find the writer of the blob %s: %w", found[i].ID, err)
 		} else if !open {
-			page.Blobs = append(page.Blobs, LooseBlob{found[i].Hub, found[i].ID, rows.Nanos(b.Used), b.End, b.NamesOthers})
+			page.Blobs = append(page.Blobs, listed)
 		}
 	}
 	return page, nil
@@ -71,9 +77,9 @@ func ListLooseBlobs(r Reader, partition uint32, from []byte, now time.Time, eage
 // lease returns how long after its last use the blob is kept for a client.
 func (b *Blob) lease(eager bool) time.Duration {
 	switch {
-	case b.Named && eager, !b.Named && b.Writer != "":
+	case b.Carried && eager, !b.Carried && b.Writer != "":
 		return 0
-	case !b.Named && b.Done:
+	case b.isUpload():
 		return blobUploadTime
 	}
 	return blobGrace

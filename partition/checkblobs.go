@@ -53,5 +53,5 @@ func describeBlobRow(key, value []byte) (string, error) {
 		return fmt.Sprintf("%s piece %d: %d bytes", text, binary.BigEndian.Uint16(rest), len(value)), nil
 	}
 	b, err := decodeBlob(value)
-	return fmt.Sprintf("%s: %d of %d pieces, %d bytes, done %t, named %t, used %s", text, b.Pieces, b.End, b.Size, b.Done, b.Named, rows.ClockText(b.Used)), err
+	return fmt.Sprintf("%s: %d of %d pieces, %d bytes, done %t, carried %t, used %s", text, b.Pieces, b.End, b.Size, b.Done, b.Carried, rows.ClockText(b.Used)), err
 }

@@ -28,21 +28,17 @@ func (b Blobs) Write(ctx context.Context, req api.WriteBlobRequest) (uint64, err
 	}
 	defer cfg.Memory.Replays.Give(taken)
 	if cfg.Stage != nil && !p.Last { // so that no other entry waits for the pieces of a long blob
+		check := &blobCheck{req, make(chan error, 1)}
+		if refusal, err := askLoop(ctx, b.Of, check, check.done); err != nil || refusal != nil {
+			return 0, cmp.Or(err, refusal)
+		}
 		head, rests := partition.BlobPieceRow(p)
 		defer cfg.Stage(ctx, head, rests)()
 	}
-	byActivity := req.ByActivity || p.Token != ""
 	var cut uint64
 	err = b.change(ctx, func(l *loop) (refusal, err error) {
-		switch cut = l.cut; {
-		case l.holdsAttempts() && !byActivity:
-			return api.ErrFrozen, nil
-		case l.stillPaused():
-			return api.ErrPaused, nil
-		case cfg.Hub(req.Hub).Deleted:
-			return fmt.Errorf("%w: task hub %q is being deleted", api.ErrInvalid, req.Hub), nil
-		case l.space.now == NoSpace || l.space.now == LittleSpace && !byActivity:
-			return fmt.Errorf("%w: no blob can be written until there is more", api.ErrNoSpace), nil
+		if cut, refusal = l.cut, refusePiece(l, req); refusal != nil {
+			return refusal, nil
 		}
 		refusal, err = partition.WriteBlobPiece(&l.state, partition.BlobAddress{Partition: cfg.Partition, Hub: req.Hub, ID: p.Blob}, p, l.now)
 		if refusal != nil {
@@ -54,6 +50,35 @@ func (b Blobs) Write(ctx context.Context, req api.WriteBlobRequest) (uint64, err
 		return 0, err // the loop may still set the cut
 	}
 	return cut, nil
+}
+
+// refusePiece returns why the partition takes no such piece now, or nil.
+func refusePiece(l *loop, req api.WriteBlobRequest) error {
+	switch byActivity := req.ByActivity || req.Piece.Token != ""; {
+	case l.freeze.Stage == freeze.Frozen || l.holdsAttempts() && !byActivity:
+		return api.ErrFrozen
+	case l.stillPaused():
+		return api.ErrPaused
+	case l.cfg.Hub(req.Hub).Deleted:
+		return fmt.Errorf("%w: task hub %q is being deleted", api.ErrInvalid, req.Hub)
+	case l.space.now == NoSpace || l.space.now == LittleSpace && !byActivity:
+		return fmt.Errorf("%w: no blob can be written until there is more", api.ErrNoSpace)
+	}
+	return nil
+}
+
+// blobCheck is an input: it asks for [refusePiece] before a piece is staged. Callers repeat a refused piece, and each
+// copy would stay on all disks for a while.
+type blobCheck struct {
+	req  api.WriteBlobRequest
+	done chan error // capacity 1
+}
+
+func (c *blobCheck) fail() { c.done <- api.ErrNotLeading }
+
+func (c *blobCheck) handle(l *loop) error {
+	c.done <- refusePiece(l, c.req)
+	return nil
 }
 
 // Read returns a piece; see [partition.ReadBlobPiece]. A blob never changes, so only a missing one needs the read check.
@@ -69,14 +94,48 @@ func (b Blobs) Read(ctx context.Context, req api.ReadBlobRequest) (p history.Blo
 	return p, err
 }
 
-// Name records that a request has named some blobs, and returns when that is committed.
+// Name records that rows have got the names of some blobs, and returns when that is committed.
 func (b Blobs) Name(ctx context.Context, req api.NameBlobsRequest) error {
+	rd := &b.Of.loop.readers
+	var wanted []partition.BlobAddress
+	err := rd.state.read(func(s partition.Reader) error {
+		for _, id := range req.Blobs {
+			a := partition.BlobAddress{Partition: rd.cfg.Partition, Hub: req.Hub, ID: id}
+			if upload, err := partition.IsUpload(s, a); err != nil {
+				return err
+			} else if upload || !req.OnlyUploads {
+				wanted = append(wanted, a)
+			}
+		}
+		return nil
+	})
+	if err != nil || len(wanted) == 0 {
+		return err
+	}
 	return b.change(ctx, func(l *loop) (refusal, err error) {
-		for i := 0; i < len(req.Blobs) && err == nil; i++ {
-			err = partition.NoteBlobNamed(&l.state, partition.BlobAddress{Partition: l.cfg.Partition, Hub: req.Hub, ID: req.Blobs[i]}, l.now)
+		for i := 0; i < len(wanted) && err == nil; i++ {
+			err = partition.NoteBlobCarried(&l.state, wanted[i], l.now)
 		}
 		return nil, err
 	})
+}
+
+// reportingBlobs adds a call of [Config].BlobsStored to the callback of a result that names blobs.
+func (c *Config) reportingBlobs(r *contract.ActivityResult, recorded func(error)) func(error) {
+	var ids []history.BlobID
+	for _, id := range history.BlobsIn(r.Result) {
+		ids = append(ids, id)
+	}
+	if len(ids) == 0 || c.BlobsStored == nil {
+		return recorded
+	}
+	hub := r.Attempt.Hub
+	return func(err error) {
+		if err == nil {
+			c.BlobsStored(hub, ids)
+		}
+		recorded(err)
+	}
 }
 
 // Loose returns a page; see [partition.ListLooseBlobs].

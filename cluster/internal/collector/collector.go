@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/api"
@@ -101,8 +103,13 @@ type findings struct {
 	namedOthers    bool // an unnamed blob did
 }
 
-// candidates are loose blobs that no search has found yet.
-type candidates map[history.BlobID]partition.LooseBlob
+// candidates are the loose blobs and uploads that no search has found yet.
+type candidates map[history.BlobID]candidate
+
+type candidate struct {
+	partition.LooseBlob
+	upload bool // see [partition.LooseBlobs].Uploads
+}
 
 // candidateBytes is the memory for one of them.
 const candidateBytes = 200
@@ -122,9 +129,12 @@ func (c *Collector) round(ctx context.Context, eager bool) (found findings, err 
 		for q, more := (api.LooseBlobsRequest{Partition: p.ID, Eager: eager}), true; more; {
 			page, err := route.LooseBlobs.Read(ctx, c.Router, q)
 			for _, b := range page.Blobs {
-				batch[b.ID] = b
+				batch[b.ID] = candidate{b, false}
 			}
-			if found.loose += len(page.Blobs); err == nil && len(batch) >= most {
+			for _, b := range page.Uploads {
+				batch[b.ID] = candidate{b, true}
+			}
+			if found.loose += len(page.Blobs) + len(page.Uploads); err == nil && len(batch) >= most {
 				err, batch = c.sweep(ctx, l, batch, &found), candidates{}
 			}
 			if err != nil {
@@ -139,16 +149,18 @@ func (c *Collector) round(ctx context.Context, eager bool) (found findings, err 
 
 // sweep deletes the candidates that no row names, and adds them to the findings.
 func (c *Collector) sweep(ctx context.Context, l *layout.Layout, batch candidates, found *findings) error {
-	if len(batch) == 0 {
-		return nil
+	if err := c.searchWithUploads(ctx, l, batch); err != nil {
+		return err
 	}
-	if err := c.search(ctx, l, batch); err != nil {
+	// Partitions take a cut one after the other. Meanwhile a caller can store a name in one that has taken it, and delete it
+	// from one that has not. The next cut has that name.
+	if err := c.search(ctx, l, batch); err != nil || len(batch) == 0 {
 		return err
 	}
 	unnamed := make(map[uint32][]partition.LooseBlob)
 	for id, b := range batch {
 		p := c.Layouts.PartitionOf(id.Slot())
-		unnamed[p] = append(unnamed[p], b)
+		unnamed[p] = append(unnamed[p], b.LooseBlob)
 		found.unnamed, found.namedOthers = found.unnamed+1, found.namedOthers || b.NamesOthers
 	}
 	for p, left := range unnamed {
@@ -164,5 +176,27 @@ func (c *Collector) sweep(ctx context.Context, l *layout.Layout, batch candidate
 		}
 	}
 	c.Log.Debug("collected blobs", "unnamed", len(batch))
+	return nil
+}
+
+// searchWithUploads is [Collector.search], and also takes all uploads out of the batch. Those that a row names are no
+// longer kept for their clients.
+func (c *Collector) searchWithUploads(ctx context.Context, l *layout.Layout, batch candidates) error {
+	uploads := make(map[history.TaskHub][]history.BlobID)
+	for id, b := range batch {
+		if b.upload {
+			uploads[b.Hub] = append(uploads[b.Hub], id)
+		}
+	}
+	if err := c.search(ctx, l, batch); err != nil {
+		return err
+	}
+	for hub, ids := range uploads {
+		named := slices.DeleteFunc(ids, func(id history.BlobID) bool { return batch[id].upload })
+		if err := c.Router.NoteUploads(ctx, hub, named); err != nil {
+			return err
+		}
+	}
+	maps.DeleteFunc(batch, func(_ history.BlobID, b candidate) bool { return b.upload })
 	return nil
 }

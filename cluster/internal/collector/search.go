@@ -35,6 +35,9 @@ const cutTries = 5
 
 // search takes the blobs that any row names out of the batch.
 func (c *Collector) search(ctx context.Context, l *layout.Layout, batch candidates) (err error) {
+	if len(batch) == 0 {
+		return nil
+	}
 	for range cutTries {
 		if err = c.searchAtCut(ctx, l, batch); !errors.Is(err, rpc.ErrCutGone) {
 			return err

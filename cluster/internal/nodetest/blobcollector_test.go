@@ -9,14 +9,17 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Messages between the partitions had the names a moment ago, and one blob is only named by another one.
@@ -87,6 +90,89 @@ func TestEachFormOfANameKeepsItsBlob(t *testing.T) {
 	})
 }
 
+// pending waits for an item.
+var pending = reprise.NewOrchestrator[reprise.Blob, int]("pending")
+
+func bindPending(r *reprise.Registry, _ string) {
+	reprise.Bind(r, pending, func(o *reprise.Orchestration, _ reprise.Blob) (int, error) { return item.Await(o) })
+}
+
+// An upload is kept for its client only until a row has had the name, however that came there.
+func TestPurgeEndsTheDayOfAnUpload(t *testing.T) {
+	inGallery(t, func(t *testing.T, g *gallery) {
+		purged := map[string]reprise.Blob{}
+		store := func(way string, do func(reprise.Blob) string) {
+			purged[way] = g.upload([]byte(way))
+			g.purge(history.InstanceID(do(purged[way])))
+		}
+		store("a request whose caller has left", func(b reprise.Blob) string {
+			if _, err := client.Execute(g.within(time.Second), g.c, pending, b, client.WithID("left")); err == nil {
+				t.Fatal("the run has ended")
+			}
+			g.collect()
+			g.must(client.Raise(t.Context(), g.c, "left", item, 1))
+			g.end("a", entityRef("left"))
+			return "left"
+		})
+		store("the ID of a run", func(b reprise.Blob) string { g.stash(string(b), 1); return string(b) })
+		store("a tag", func(b reprise.Blob) string {
+			start := startOf("stash", "tagged", 1)
+			start.Tags = map[string]string{"file": string(b)}
+			g.end("a", g.launch(g.nodes["a"], start))
+			return "tagged"
+		})
+		purged["a result"] = g.developed("d", photo{Motif: "sky", ByClient: true})
+		g.purge("d")
+		asked := g.upload([]byte("only asked for"))
+		_, _ = g.nodes["a"].Entity(t.Context(), api.EntityStatusRequest{Entity: entityRef(history.InstanceID("@album@" + asked))})
+
+		g.collect()
+		g.wantBlob(asked, []byte("only asked for"))
+		for way, b := range purged {
+			if _, err := g.c.OpenBlob(t.Context(), b); !errors.Is(err, reprise.ErrNoBlob) {
+				t.Errorf("the name was in %s, and opening the blob gives %v", way, err)
+			}
+		}
+	}, func(w *testCluster) { w.bind = bindPending })
+}
+
+// A caller puts a name into a partition that has taken the collector's cut, and purges it from one that has not.
+func TestANameMovesDuringTheCut(t *testing.T) {
+	var hasCut chan struct{}
+	var once sync.Once
+	inGallery(t, func(t *testing.T, g *gallery) {
+		p, from, to := photo{Motif: "river"}, g.idLedBy("c", "from"), g.idLedBy("a", "to")
+		b, viaA, viaC := g.developed(from, p), g.via("a"), g.via("c")
+		g.network.SetLink("a", "c", peer.Fault{MinDelay: 50 * time.Millisecond, MaxDelay: 50 * time.Millisecond})
+		var callers sync.WaitGroup
+		callers.Go(func() {
+			<-hasCut
+			if _, err := client.Execute(t.Context(), viaA, pending, b, client.WithID(history.InstanceID(to))); err != nil {
+				t.Error(err)
+			}
+		})
+		callers.Go(func() {
+			<-hasCut
+			time.Sleep(20 * time.Millisecond) // until the other run is stored
+			if _, err := viaC.Purge(t.Context(), history.InstanceID(from)); err != nil {
+				t.Error(err)
+			}
+		})
+		g.collect()
+		g.wantBlob(b, p.content())
+		g.must(client.Raise(t.Context(), g.c, history.InstanceID(to), item, 1))
+		callers.Wait()
+	}, func(w *testCluster) {
+		hasCut = make(chan struct{})
+		w.bind, w.configure = bindPending, func(c *cluster.Config) {
+			c.TuneLeader = func(l *leader.Config) {
+				hold := l.Hold
+				l.Hold = func(s leader.HeldState) { hold(s); once.Do(func() { close(hasCut) }) }
+			}
+		}
+	})
+}
+
 // The second attempt gets a blob as progress, saves other progress, and returns the blob much later.
 func TestAnAttemptKeepsTheBlobsOfItsProgress(t *testing.T) {
 	resume := reprise.NewActivity[reprise.None, reprise.Blob]("resume", reprise.Retry(2, time.Second))
@@ -136,6 +222,35 @@ func TestBlobsAreCollectedOnFullDisks(t *testing.T) {
 		g.wantBlob(purged, nil)
 		if _, err := io.ReadAll(r); !errors.Is(err, reprise.ErrNoBlob) {
 			t.Errorf("reading on in a blob that was deleted: %v", err)
+		}
+	}, func(w *testCluster) { w.withDisks(all...) })
+}
+
+// Clients repeat these uploads, so each byte that they leave would soon fill the disks.
+func TestRefusedUploadsWriteNothing(t *testing.T) {
+	all := []string{"a", "b", "c"}
+	inGallery(t, func(t *testing.T, g *gallery) {
+		refused := func(want error) {
+			content := randomText(1, 2*history.BlobPieceBytes)
+			if _, err := g.c.WriteBlob(g.within(10*time.Second), strings.NewReader(content)); !errors.Is(err, want) {
+				t.Errorf("the upload gives %v; want %v", err, want)
+			}
+			for _, name := range all {
+				if files, _ := g.disks[name].List("/data/raft/values"); len(files) > 0 {
+					t.Fatalf("after %q, %s has the files %s", want, name, files)
+				}
+			}
+		}
+		g.must(g.nodes["a"].FreezeCluster(g.within(time.Minute)))
+		refused(client.ErrFrozen)
+		g.must(g.nodes["a"].ThawCluster(g.within(time.Minute)))
+		g.setFree(diskLow, all...)
+		refused(client.ErrNoSpace)
+
+		g.setFree(diskFine, all...)
+		g.upload([]byte(randomText(1, history.BlobPieceBytes)))
+		if files, err := g.disks["a"].List("/data/raft/values"); len(files) == 0 {
+			t.Errorf("an accepted upload has no files either, so this test shows nothing: %v", err)
 		}
 	}, func(w *testCluster) { w.withDisks(all...) })
 }

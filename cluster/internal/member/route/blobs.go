@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
@@ -74,7 +75,7 @@ func (r *Router) FollowCut(ctx context.Context, partition uint32, number uint64)
 func (r *Router) WriteBlob(ctx context.Context, req api.WriteBlobRequest) error {
 	cut, err := writeBlob.Read(ctx, r, req)
 	if err == nil {
-		err = r.noteNamed(ctx, req.Hub, api.BlobsIn(req.Piece.Names))
+		err = r.noteCarried(ctx, req.Hub, api.BlobsIn(req.Piece.Names))
 	}
 	if err != nil || !req.Piece.Last || cut <= r.commonCut.Load() {
 		return err
@@ -91,37 +92,59 @@ func (r *Router) WriteBlob(ctx context.Context, req api.WriteBlobRequest) error 
 	return nil
 }
 
-// namedAtOnce is how many blobs one entry notes as named.
-const namedAtOnce = 1000
+const (
+	// notedAtOnce is how many blobs one entry notes as carried.
+	notedAtOnce = 1000
+	// noteSearch is how long [Router.NoteUploadsLater] waits for a partition without a leader.
+	noteSearch = 30 * time.Second
+)
 
-// noteNamed follows a request that has stored the names of blobs. They count as used then, so no collector deletes them
+// noteCarried follows a request that has stored the names of blobs. They count as used then, so no collector deletes them
 // that has searched the partition of the request before.
-func (r *Router) noteNamed(ctx context.Context, hub history.TaskHub, blobs []history.BlobID) error {
-	if len(blobs) == 0 || r.layouts.FormatLevel() < history.BlobLevel {
+func (r *Router) noteCarried(ctx context.Context, hub history.TaskHub, blobs []history.BlobID) error {
+	if err := r.note(ctx, api.NameBlobsRequest{Hub: hub, Blobs: blobs}); err != nil {
+		return fmt.Errorf("%w: the request is stored, but the partition of a blob does not know yet; repeat it: %v", rpc.ErrUnavailable, err)
+	}
+	return nil
+}
+
+// NoteUploads says that rows have the names of blobs. Those of clients are then no longer kept for a day.
+func (r *Router) NoteUploads(ctx context.Context, hub history.TaskHub, blobs []history.BlobID) error {
+	return r.note(ctx, api.NameBlobsRequest{Hub: hub, Blobs: blobs, OnlyUploads: true})
+}
+
+// NoteUploadsLater is like [Router.NoteUploads], but does not wait.
+func (r *Router) NoteUploadsLater(hub history.TaskHub, blobs []history.BlobID) {
+	go func() { _ = r.NoteUploads(LimitSearch(r.ctx, noteSearch), hub, blobs) }() // after a failure, the collector does it
+}
+
+// note sends each partition its part of a request.
+func (r *Router) note(ctx context.Context, all api.NameBlobsRequest) error {
+	if len(all.Blobs) == 0 || r.layouts.FormatLevel() < history.BlobLevel {
 		return nil
 	}
-	homes := r.byPartition(hub, blobs)
+	homes := r.byPartition(all)
 	err := InParallel(len(homes), func(i int) (err error) {
 		q := homes[i]
-		for q.Blobs = range slices.Chunk(homes[i].Blobs, namedAtOnce) {
+		for q.Blobs = range slices.Chunk(homes[i].Blobs, notedAtOnce) {
 			if _, err = nameBlobs.Read(ctx, r, q); err != nil {
 				break
 			}
 		}
 		return err
 	})
-	if err != nil && !errors.Is(err, api.ErrFrozen) { // a freeze has stopped the collector, too
-		return fmt.Errorf("%w: the request is stored, but the partition of a blob does not know yet; repeat it: %v", rpc.ErrUnavailable, err)
+	if errors.Is(err, api.ErrFrozen) { // a freeze has stopped the collector, too
+		return nil
 	}
-	return nil
+	return err
 }
 
-func (r *Router) byPartition(hub history.TaskHub, blobs []history.BlobID) (homes []api.NameBlobsRequest) {
-	for _, id := range blobs {
+func (r *Router) byPartition(all api.NameBlobsRequest) (homes []api.NameBlobsRequest) {
+	for _, id := range all.Blobs {
 		p := r.layouts.PartitionOf(id.Slot())
 		i := slices.IndexFunc(homes, func(q api.NameBlobsRequest) bool { return q.Partition == p })
 		if i < 0 {
-			i, homes = len(homes), append(homes, api.NameBlobsRequest{Partition: p, Hub: hub})
+			i, homes = len(homes), append(homes, api.NameBlobsRequest{Partition: p, Hub: all.Hub, OnlyUploads: all.OnlyUploads})
 		}
 		homes[i].Blobs = append(homes[i].Blobs, id)
 	}

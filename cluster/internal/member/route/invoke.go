@@ -33,8 +33,6 @@ type request[Q, A any] struct {
 	call     func(*leader.Leader, context.Context, Q) (A, error)
 	// refusedWhole is set if each [api.ErrOverloaded] of the leader proves that nothing was done.
 	refusedWhole bool
-	// storesNothing is set if the request has payloads, and the leader keeps none of them.
-	storesNothing bool
 	// refusedAs returns the name by which leaders refuse the request under load. Nil or empty: a node repeats no refusal.
 	refusedAs func(Q) string
 }
@@ -48,7 +46,7 @@ type head struct {
 
 func declare[Q, A any](d request[Q, A]) *Request[Q, A] {
 	k := newKind(d.method, d.call)
-	k.refusedWhole, k.storesNothing = d.refusedWhole, d.storesNothing
+	k.refusedWhole = d.refusedWhole
 	k.head = func(request any) head {
 		q := request.(*Q)
 		h := head{instance: d.instance(*q)}
@@ -60,6 +58,13 @@ func declare[Q, A any](d request[Q, A]) *Request[Q, A] {
 		return h
 	}
 	return &Request[Q, A]{k}
+}
+
+// declareUnstored declares a request of which the leader keeps nothing, not even its ID. So it carries no name of a blob.
+func declareUnstored[Q, A any](d request[Q, A]) *Request[Q, A] {
+	t := declare(d)
+	t.kind.storesNothing = true
+	return t
 }
 
 // DeclareChange declares a request that changes one instance and has no answer, so that it can stand beside its only
@@ -120,7 +125,7 @@ func (k *kind) invokeWithIdentity(ctx context.Context, r *Router, h head, q, ans
 func (k *kind) invokeAsIs(ctx context.Context, r *Router, h head, q, answer any) error {
 	err := k.send(ctx, r, q, answer)
 	if err == nil && !k.storesNothing {
-		return r.noteNamed(ctx, h.instance.Hub, api.BlobsIn(q))
+		return r.noteCarried(ctx, h.instance.Hub, api.BlobsIn(q))
 	}
 	r.Refusals.Note(h.instance.Hub, err)
 	return err

@@ -26,7 +26,7 @@ var (
 		partition: func(q api.LimitersRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).Limiters,
 	})
-	Limiter = declare(request[api.LimiterRequest, history.LimiterDetail]{
+	Limiter = declareUnstored(request[api.LimiterRequest, history.LimiterDetail]{
 		method:   "limiter/detail",
 		instance: func(q api.LimiterRequest) api.InstanceRef { return limiterOwner(q.Hub, q.Query.Limiter) },
 		call:     (*leader.Leader).Limiter,

@@ -16,12 +16,12 @@ var (
 		identity: func(q *api.ChangeQueueRequest) *api.RequestIdentity { return &q.Identity },
 		call:     (*leader.Leader).ChangeQueue,
 	})
-	Queue = declare(request[api.QueueRequest, history.QueueDetail]{
+	Queue = declareUnstored(request[api.QueueRequest, history.QueueDetail]{
 		method:   "queue/describe",
 		instance: func(q api.QueueRequest) api.InstanceRef { return api.QueueOwnerRef(q.Hub, q.Query.Queue) },
 		call:     (*leader.Leader).Queue,
 	})
-	QueuePosition = declare(request[api.PositionRequest, api.PositionAnswer]{
+	QueuePosition = declareUnstored(request[api.PositionRequest, api.PositionAnswer]{
 		method: "queue/position",
 		instance: func(q api.PositionRequest) api.InstanceRef {
 			return api.QueueOwnerRef(q.Instance.Hub, q.Queue)

@@ -66,17 +66,17 @@ var (
 		identity: func(q *api.RaiseRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Raise),
 	})
-	Status = declare(request[api.StatusRequest, api.Instance]{
+	Status = declareUnstored(request[api.StatusRequest, api.Instance]{
 		method:   "instance/status",
 		instance: func(q api.StatusRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Status,
 	})
-	Wait = declare(request[api.WaitRequest, api.Instance]{
+	Wait = declareUnstored(request[api.WaitRequest, api.Instance]{
 		method:   "instance/wait",
 		instance: func(q api.WaitRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Wait,
 	})
-	History = declare(request[api.HistoryRequest, api.HistoryPage]{
+	History = declareUnstored(request[api.HistoryRequest, api.HistoryPage]{
 		method:   "instance/history",
 		instance: func(q api.HistoryRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).History,
@@ -87,7 +87,7 @@ var (
 		identity: func(q *api.CancelRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Cancel),
 	})
-	Watch = declare(request[api.WatchRequest, api.WatchAnswer]{
+	Watch = declareUnstored(request[api.WatchRequest, api.WatchAnswer]{
 		method:   "instance/watch",
 		instance: func(q api.WatchRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Watch,
@@ -97,12 +97,10 @@ var (
 		instance: func(q api.UpdateRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Update,
 	})
-	Query = declare(request[api.QueryRequest, api.QueryAnswer]{
+	Query = declareUnstored(request[api.QueryRequest, api.QueryAnswer]{
 		method:   "instance/query",
 		instance: func(q api.QueryRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Query,
-
-		storesNothing: true,
 	})
 	Signal = declare(request[api.SignalRequest, struct{}]{
 		method:   "entity/signal",
@@ -123,7 +121,7 @@ var (
 		instance: func(q api.DismissRequest) api.InstanceRef { return q.Entity },
 		call:     noAnswer((*leader.Leader).DismissFailedSignals),
 	})
-	Entity = declare(request[api.EntityStatusRequest, api.Entity]{
+	Entity = declareUnstored(request[api.EntityStatusRequest, api.Entity]{
 		method:   "entity/status",
 		instance: func(q api.EntityStatusRequest) api.InstanceRef { return q.Entity },
 		call:     (*leader.Leader).Entity,
@@ -156,7 +154,7 @@ var (
 		identity: func(q *api.ResumeRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Resume),
 	})
-	Origin = declare(request[api.OriginRequest, api.StartRequest]{
+	Origin = declareUnstored(request[api.OriginRequest, api.StartRequest]{
 		method:   "instance/origin",
 		instance: func(q api.OriginRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Origin,
@@ -167,7 +165,7 @@ var (
 		identity: func(q *api.RewindRequest) *api.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Rewind),
 	})
-	Purge = declare(request[api.PurgeRequest, int64]{
+	Purge = declareUnstored(request[api.PurgeRequest, int64]{
 		method:   "instance/purge",
 		instance: func(q api.PurgeRequest) api.InstanceRef { return q.Instance },
 		identity: func(q *api.PurgeRequest) *api.RequestIdentity { return &q.Identity },
@@ -181,27 +179,27 @@ var (
 
 		refusedWhole: true,
 	})
-	Forecast = declare(request[api.ForecastRequest, api.Forecast]{
+	Forecast = declareUnstored(request[api.ForecastRequest, api.Forecast]{
 		method:   "instance/forecast",
 		instance: func(q api.ForecastRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Forecast,
 	})
-	Timeline = declare(request[api.TimelineRequest, timeline.Timeline]{
+	Timeline = declareUnstored(request[api.TimelineRequest, timeline.Timeline]{
 		method:   "instance/timeline",
 		instance: func(q api.TimelineRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Timeline,
 	})
-	Lines = declare(request[api.LinesRequest, timeline.Lines]{
+	Lines = declareUnstored(request[api.LinesRequest, timeline.Lines]{
 		method:   "instance/lines",
 		instance: func(q api.LinesRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).HistoryLines,
 	})
-	SentStarts = declare(request[api.SentStartsRequest, api.SentStartsAnswer]{
+	SentStarts = declareUnstored(request[api.SentStartsRequest, api.SentStartsAnswer]{
 		method:   "instance/sent-starts",
 		instance: func(q api.SentStartsRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).SentStarts,
 	})
-	EntityDetail = declare(request[api.InstanceRef, history.EntityDetail]{
+	EntityDetail = declareUnstored(request[api.InstanceRef, history.EntityDetail]{
 		method:   "entity/detail",
 		instance: func(ref api.InstanceRef) api.InstanceRef { return ref },
 		call:     (*leader.Leader).DescribeEntity,

@@ -8,12 +8,12 @@ import (
 
 // The requests that read streams.
 var (
-	ReadStream = declare(request[api.StreamRequest, api.StreamPage]{
+	ReadStream = declareUnstored(request[api.StreamRequest, api.StreamPage]{
 		method:   "stream/read",
 		instance: func(q api.StreamRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).ReadStream,
 	})
-	Streams = declare(request[api.StreamsRequest, []history.StreamInfo]{
+	Streams = declareUnstored(request[api.StreamsRequest, []history.StreamInfo]{
 		method:   "stream/list",
 		instance: func(q api.StreamsRequest) api.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Streams,
