@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,6 +50,8 @@ type testCluster struct {
 	nodes      []*cluster.Node
 	partitions []api.Partition // without the system group
 	tally      tally
+	written    atomic.Int64 // bytes, to all disks
+	stops      []func()
 	lastID     int
 }
 
@@ -93,7 +96,7 @@ func (c *testCluster) startNode(name string, members cluster.Membership, registr
 	c.t.Cleanup(func() { c.must(network.Close()) })
 	node, err := cluster.Start(c.t.Context(), cluster.Config{
 		Name: name, APIAddr: apiAddr(name), BootstrapExpect: len(names), Partitions: len(names), Memory: budgetBytes,
-		DataDir: c.t.TempDir(), FS: unsynced{thinfs.Disk}, // files in memory would count as allocations
+		DataDir: c.t.TempDir(), FS: countedDisk{thinfs.Disk, &c.written}, // files in memory would count as allocations
 		Network: countedNetwork{network, &c.tally}, Members: members, Logger: quiet, Program: "costs",
 		OnFatal:    func(err error) { c.t.Errorf("%s has failed: %v", name, err) },
 		TuneLeader: func(l *leader.Config) { l.Log = c.tally.count(l.Log) },
@@ -102,12 +105,21 @@ func (c *testCluster) startNode(name string, members cluster.Membership, registr
 	network.Serve()
 	api, served := server.New(node, server.Config{Logger: quiet}), make(chan error, 1)
 	go func() { served <- api.Serve(slowListener{c.listeners[apiAddr(name)]}) }()
-	c.t.Cleanup(func() { // the test's context has ended, so both stop at once
-		api.Stop(c.t.Context())
+	stop := sync.OnceFunc(func() {
+		atOnce, cancel := context.WithCancel(c.t.Context())
+		cancel()
+		api.Stop(atOnce)
 		c.must(<-served)
-		c.must(node.Stop(c.t.Context()))
+		c.must(node.Stop(atOnce))
 	})
-	c.nodes = append(c.nodes, node)
+	c.t.Cleanup(stop)
+	c.nodes, c.stops = append(c.nodes, node), append(c.stops, stop)
+}
+
+func (c *testCluster) stopNodes() {
+	for _, stop := range c.stops {
+		stop()
+	}
 }
 
 // awaitLeaders waits until each partition has three voters and its preferred leader. Then no leader moves any more.
@@ -204,21 +216,48 @@ func (c slowConn) RemoteAddr() net.Addr { return &net.UnixAddr{Net: "memory", Na
 // SetWriteDeadline does nothing, because a deadline in memory allocates, and that of a socket does not.
 func (slowConn) SetWriteDeadline(time.Time) error { return nil }
 
-// unsynced is a disk that saves the time of fsyncs.
-type unsynced struct{ vfs.FS }
+// countedDisk counts the bytes that are written to it, and saves the time of fsyncs.
+type countedDisk struct {
+	vfs.FS
+	written *atomic.Int64
+}
 
-func (u unsynced) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	f, err := u.FS.Create(name, category)
+func (d countedDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	return d.count(d.FS.Create(name, category))
+}
+
+func (d countedDisk) OpenReadWrite(name string, category vfs.DiskWriteCategory, options ...vfs.OpenOption) (vfs.File, error) {
+	return d.count(d.FS.OpenReadWrite(name, category, options...))
+}
+
+func (d countedDisk) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	return d.count(d.FS.ReuseForWrite(old, name, category))
+}
+
+func (d countedDisk) count(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return unsyncedFile{f}, nil
+	return countedFile{f, d.written}, nil
 }
 
-type unsyncedFile struct{ vfs.File }
+type countedFile struct {
+	vfs.File
+	written *atomic.Int64
+}
 
-func (unsyncedFile) Sync() error     { return nil }
-func (unsyncedFile) SyncData() error { return nil }
+func (f countedFile) Write(b []byte) (int, error) {
+	f.written.Add(int64(len(b)))
+	return f.File.Write(b)
+}
+
+func (f countedFile) WriteAt(b []byte, offset int64) (int, error) {
+	f.written.Add(int64(len(b)))
+	return f.File.WriteAt(b, offset)
+}
+
+func (countedFile) Sync() error     { return nil }
+func (countedFile) SyncData() error { return nil }
 
 // everybody is the [cluster.Membership] of all nodes; gossip needs real sockets. It is safe for concurrent use.
 type everybody struct {

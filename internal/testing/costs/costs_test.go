@@ -40,6 +40,14 @@ const (
 var limits = record{
 	{"embedded/W1", "log-bytes-a-turn"}: 550,
 	{"worker/W1", "log-bytes-a-turn"}:   550,
+
+	{"embedded/W11P", "log-bytes-a-turn"}:    2000,
+	{"worker/W11P", "log-bytes-a-turn"}:      2000,
+	{"worker/W11P-busy", "log-bytes-a-turn"}: 2000,
+
+	{"embedded/W11P", "disk-KB"}:    2300,
+	{"worker/W11P", "disk-KB"}:      2300,
+	{"worker/W11P-busy", "disk-KB"}: 2300,
 }
 
 // count is a figure of a workload.
@@ -74,6 +82,7 @@ func TestCosts(t *testing.T) {
 func (w workload) measure(c *testCluster) []count {
 	var rounds [][]count
 	var last sums
+	written := c.written.Load()
 	for range firstRounds + countedRounds {
 		var counts []count
 		counts, last = w.round(c)
@@ -94,6 +103,11 @@ func (w workload) measure(c *testCluster) []count {
 		}
 		slices.Sort(values)
 		usual[i].value = values[1]
+	}
+	if w.countsDisk {
+		c.stopNodes() // which flushes the state
+		runs := float64(len(rounds) * len(c.partitions))
+		usual = append(usual, count{"disk-KB", float64(c.written.Load()-written) / 1000 / runs})
 	}
 	return usual
 }

@@ -18,6 +18,8 @@ type workload struct {
 	steps        int
 	padBytes     int
 	onlyOnWorker bool
+	// countsDisk is set if a run writes so much that the chores of the nodes do not matter.
+	countsDisk bool
 	// workerLag is added to the time of each write of the worker.
 	workerLag time.Duration
 }
@@ -26,9 +28,9 @@ var workloads = []workload{
 	{name: "W3", steps: 0, padBytes: 80},
 	{name: "W1", steps: 5, padBytes: 80},
 	{name: "W6", steps: 50, padBytes: 80, onlyOnWorker: true},
-	{name: "W11P", steps: 5, padBytes: 100_000},
+	{name: "W11P", steps: 5, padBytes: 100_000, countsDisk: true},
 	// The episodes of a busy worker take so long that the leader does not keep their messages only in memory.
-	{name: "W11P-busy", steps: 5, padBytes: 100_000, onlyOnWorker: true, workerLag: 100 * time.Millisecond},
+	{name: "W11P-busy", steps: 5, padBytes: 100_000, countsDisk: true, onlyOnWorker: true, workerLag: 100 * time.Millisecond},
 }
 
 type value struct {
