@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
@@ -153,6 +154,36 @@ func TestMemoryWithLargestResults(t *testing.T) {
 		}
 		return c.expect(i, history.MaxPayloadBytes)
 	})
+}
+
+// TestMemoryWithLargestBlob: a client uploads twice a node's memory as a stream, and downloads it through gRPC and HTTP.
+func TestMemoryWithLargestBlob(t *testing.T) {
+	dose.ProofOnly(t, "starts processes")
+	c := startLimited(t, forMegabytes, 0)
+	sent := sha256.New()
+	blob, err := c.api.WriteBlob(c.ctx, io.TeeReader(io.LimitReader(rand.NewChaCha8([32]byte{}), history.MaxBlobBytes), sent))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.note("uploaded")
+	compare := func(way string, content io.ReadCloser) {
+		defer content.Close()
+		got := sha256.New()
+		if n, err := io.Copy(got, content); err != nil || !slices.Equal(got.Sum(nil), sent.Sum(nil)) {
+			t.Errorf("%s has given another content, of %d bytes: %v", way, n, err)
+		}
+		c.note("downloaded through " + way)
+	}
+	content, err := c.api.OpenBlob(c.ctx, blob)
+	if err != nil {
+		t.Fatal(err)
+	}
+	compare("gRPC", content)
+	answer, err := c.open(c.Nodes[0], http.MethodGet, httpapi.Path+"/blobs/"+string(blob), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	compare("HTTP", answer.Body)
 }
 
 // TestMemoryWithLargeHistories: after a restart, histories that have about a node's memory together get an event each.
@@ -386,13 +417,17 @@ func (c *limited) sum(metric string) (sum int) {
 	return sum
 }
 
-func (c *limited) http(n *testcluster.Node, method, path, body string) (status int, answer string, err error) {
+func (c *limited) open(n *testcluster.Node, method, path, body string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(c.ctx, method, strings.TrimSuffix(n.ConsoleURL(), "/console/")+path, strings.NewReader(body))
 	if err != nil {
-		return 0, "", err
+		return nil, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	return http.DefaultClient.Do(req)
+}
+
+func (c *limited) http(n *testcluster.Node, method, path, body string) (status int, answer string, err error) {
+	resp, err := c.open(n, method, path, body)
 	if err != nil {
 		return 0, "", err
 	}
