@@ -179,7 +179,7 @@ func TestMemoryWithLargestBlob(t *testing.T) {
 		t.Fatal(err)
 	}
 	compare("gRPC", content)
-	answer, err := c.open(c.Nodes[0], http.MethodGet, httpapi.Path+"/blobs/"+string(blob), "")
+	answer, err := c.open(c.Nodes[0], http.MethodGet, httpapi.OperationsPath+"/blobs/"+string(blob), "")
 	if err != nil {
 		t.Fatal(err)
 	}
