@@ -40,7 +40,7 @@ func (a asideReplicas) add(g GroupID, id ServerID) error {
 		return fmt.Errorf("set replica aside: %w", err)
 	}
 	values := fs.PathJoin(dir, valuesDir)
-	if err := errors.Join(fs.RemoveAll(dir), fs.MkdirAll(values, dirMode), h.flushStore(h.state)); err != nil {
+	if err := errors.Join(fs.RemoveAll(dir), fs.MkdirAll(values, dirMode), h.files.flush(h.state)); err != nil {
 		return fmt.Errorf("set replica aside: %w", err)
 	}
 	logDir, stateDir := fs.PathJoin(dir, "log"), fs.PathJoin(dir, "state")

@@ -135,7 +135,7 @@ func (h *Host) dropRecycled() error {
 		if err := h.log.db.LogData([]byte{0}, pebble.Sync); err != nil {
 			return fmt.Errorf("write to the log store: %w", err)
 		}
-		if err := h.flushStore(h.log.db); err != nil {
+		if err := h.files.flush(h.log.db); err != nil {
 			return fmt.Errorf("flush log store: %w", err)
 		}
 	}
@@ -143,10 +143,10 @@ func (h *Host) dropRecycled() error {
 }
 
 // compactStore writes all tables of a store again, and waits until the old ones are deleted.
-func (h *Host) compactStore(ctx context.Context, db *pebble.DB) error {
+func compactStore(ctx context.Context, db *pebble.DB, flush func(*pebble.DB) error) error {
 	first, last := groupStart(0), groupStart(^GroupID(0)-1) // no group has rows there
 	// Pebble only moves a table that overlaps no other. So this makes one that overlaps all.
-	err := errors.Join(db.Delete(first, pebble.NoSync), db.Delete(last, pebble.NoSync), h.flushStore(db))
+	err := errors.Join(db.Delete(first, pebble.NoSync), db.Delete(last, pebble.NoSync), flush(db))
 	if err != nil {
 		return fmt.Errorf("compact a store: %w", err)
 	}

@@ -205,10 +205,10 @@ func (d *damagedFiles) preventStall() {
 	}
 }
 
-// flushStore flushes a store, unless the host has failed. Several flushes can follow each other before the watcher of
+// flush flushes a store, unless the host has failed. Several flushes can follow each other before the watcher of
 // damaged files looks again, so each looks for itself.
-func (h *Host) flushStore(db *pebble.DB) error {
-	if h.files.preventStall(); h.failed() {
+func (d *damagedFiles) flush(db *pebble.DB) error {
+	if d.preventStall(); d.host.failed() {
 		return ErrClosed
 	}
 	return db.Flush()
@@ -225,7 +225,7 @@ func (h *Host) compactIntact(ctx context.Context, db *pebble.DB) (err error) {
 		for before := h.files.failures.Load(); h.files.failures.Load() == before && chans.Sleep(ctx, damagedWatchPause); {
 		}
 	}()
-	err = h.compactStore(ctx, db)
+	err = compactStore(ctx, db, h.files.flush)
 	cancel()
 	<-watched
 	if problem := h.FileProblem(); err != nil && problem != "" {

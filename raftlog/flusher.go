@@ -61,7 +61,7 @@ func (f *flusher) flush() error {
 	f.mu.Lock()
 	f.next = nil // later callers may have applied something that this flush misses
 	f.mu.Unlock()
-	if err := f.host.flushStore(f.host.state); err != nil {
+	if err := f.host.files.flush(f.host.state); err != nil {
 		round.err = fmt.Errorf("flush state store: %w", err)
 		f.host.fatal(round.err)
 	}

@@ -257,7 +257,7 @@ func (h *Host) erase(g GroupID) error {
 func (h *Host) wipeState(g GroupID) error {
 	err := errors.Join(journal.Drop(h.state, uint32(g)), h.state.DeleteRange(groupStart(g), groupEnd(g), pebble.NoSync))
 	if err == nil {
-		err = h.flushStore(h.state)
+		err = h.files.flush(h.state)
 	}
 	if err == nil {
 		err = h.values.Drop(uint32(g))

@@ -105,7 +105,7 @@ func (s *scrubber) pass(ctx context.Context, anew bool) error {
 	log := s.store(ctx, "log", h.log.db)
 	if len(h.log.files.Groups()) > 0 {
 		log.Row = func(key, value []byte) error { return s.checkEntry(ctx, key, value) }
-		if err := h.flushStore(h.log.db); err != nil { // so that tables have the checksums of all entries
+		if err := h.files.flush(h.log.db); err != nil { // so that tables have the checksums of all entries
 			return err
 		}
 	}
