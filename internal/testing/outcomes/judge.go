@@ -322,7 +322,7 @@ func (j judge) undoneByOthers(f effect) bool {
 }
 
 func (j judge) undone(r run, s Step, saw *sight) {
-	if !saw.SagaFailed && (!saw.TakenBack || saw.open()) || namedForPerson.excuses(saw.ToCheck && s.has(UndoFails)) {
+	if !saw.SagaFailed && (!saw.TakenBack || saw.open()) || namedForPerson.excuses(saw.ToCheck && (s.has(UndoFails) || j.keptFailure(s))) {
 		return
 	}
 	for _, f := range j.effects {
