@@ -20,15 +20,16 @@ import (
 
 var errNoCopy = errors.New("no other replica has sent the value")
 
-// repairValues repairs the damaged files of the groups that run.
-func (h *Host) repairValues() (failed error) {
+// repair repairs the damaged files of the groups that run.
+func (s *valueSweeper) repair() (failed error) {
+	h := s.host
 	damaged := h.DamagedFiles()
 	if len(damaged) == 0 {
 		return nil
 	}
 	for _, id := range h.values.All() {
 		g, path := h.group(GroupID(id.Group)), h.values.Path(id)
-		if g == nil || !slices.Contains(damaged, path) {
+		if g == nil || !slices.Contains(damaged, path) || slices.Contains(s.badSectors, id) {
 			continue
 		}
 		run, done := g.running(), make(chan error, 1)
@@ -36,11 +37,14 @@ func (h *Host) repairValues() (failed error) {
 			continue
 		}
 		if err := <-done; err != nil {
+			if errno.Is(err, syscall.EIO) {
+				s.badSectors = append(s.badSectors, id)
+			}
 			failed = errors.Join(failed, fmt.Errorf("repair %s: %w", path, err))
 			continue
 		}
 		h.files.forget(h.files.nameOf(path))
-		h.cfg.Logger.Warn("repaired a damaged file from another replica; check the disk of this node", "file", path)
+		h.cfg.Logger.Warn("a damaged file has all needed values again; check the disk of this node", "file", path)
 	}
 	return failed
 }
@@ -88,10 +92,12 @@ func (r *raftRun) repairValue(ref valuefiles.Ref, key []byte) error {
 			failed = errors.Join(failed, err)
 			continue
 		}
-		if err = g.host.values.Begin(uint32(g.id), []valuefiles.Block{{Ref: ref, Data: data}}).Finish(); err != nil {
+		if err := g.host.values.Begin(uint32(g.id), []valuefiles.Block{{Ref: ref, Data: data}}).Finish(); err != nil {
 			g.host.fatal(err)
+			return err
 		}
-		return err
+		g.host.cfg.Logger.Info("fetched a damaged value from another replica", "group", g.id, "from", member.ID)
+		return nil
 	}
 	return failed
 }

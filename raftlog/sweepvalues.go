@@ -39,6 +39,8 @@ type valueSweeper struct {
 	host     *Host
 	due      chan struct{} // capacity 1
 	sweeping chan struct{} // capacity 1: held during a sweep
+	// badSectors are the files that no repair reads again, because each such read may take seconds. Only run uses it.
+	badSectors []valuefiles.File
 }
 
 // run repairs damaged files and makes the usual sweeps, until the host closes.
@@ -50,7 +52,7 @@ func (s *valueSweeper) run() {
 			return
 		case <-s.due:
 		}
-		if err := h.repairValues(); err != nil && !h.ended() {
+		if err := s.repair(); err != nil && !h.ended() {
 			h.cfg.Logger.Debug("could not repair a file of values yet", "error", err) // the damage is reported
 		}
 		if err := s.sweep(h.open, usualSweep); err != nil && !h.ended() {

@@ -3,6 +3,7 @@
 package reprisetest_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,18 +63,30 @@ func TestRerunIgnoresNoChildThatRuns(t *testing.T) {
 	})
 }
 
-// Somebody has ended the run on purpose.
-func TestRewindWithoutAPointTakesNoEndBackUnasked(t *testing.T) {
-	for _, status := range []string{"Canceled", "Terminated"} {
-		synctest.Test(t, func(t *testing.T) {
-			d := newBureau(t, startInNode, summarize(approval))
-			d.is(d.start(), "Running", "pay(a) ask(q)")
-			if status == "Canceled" {
-				d.is(client.Cancel(t.Context(), d.Client(), "order"), status, "")
-			} else {
-				d.is(d.Client().Terminate(t.Context(), "order", nil), status, "")
+// The plan has no line for the last child.
+func TestRerunIgnoresNoUnlistedChildThatRuns(t *testing.T) {
+	review := reprise.NewOrchestrator[string, string]("review")
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+			reprise.Bind(r, review, func(o *reprise.Orchestration, summary string) (string, error) {
+				if strings.HasSuffix(summary, "last") {
+					return approval(o)
+				}
+				return "ok", nil
+			})
+			return startInNode(t, r, opts...)
+		}, func(o *reprise.Orchestration) (string, error) {
+			summary, err := bureauAsk.Call(o, "q")
+			for i := 0; i <= history.MaxPlannedSteps && err == nil; i++ {
+				_, err = review.Call(o, summary)
 			}
-			d.refuses("", "--allow-repeats", status)
+			if err != nil {
+				return "", err
+			}
+			return review.Call(o, summary+" last", reprise.ChildID("last"))
 		})
-	}
+		d.is(d.start(), "Running", "ask(q)")
+		d.is(d.rewind("ask deliver review"), "parked", "ask(q)")
+		d.refuses(" ignore review", `"last" still runs`, "parked")
+	})
 }

@@ -39,7 +39,8 @@ func TestHeldStepThatWasCanceledStaysNew(t *testing.T) {
 				succeeds(t, client.Cancel(t.Context(), d.Client(), "order"))
 				d.is(d.rewind(" run-again "+name), "parked", "")
 				d.is(d.Client().Terminate(t.Context(), "order", nil), "Terminated", "")
-				d.is(d.rewind(" run-again "+name), "parked", "")
+				revive := client.RewindOptions{Guard: backTo(" run-again " + name), Undone: history.Undone("").AllowRepeats()}
+				d.is(d.Client().RewindWith(t.Context(), "order", revive), "parked", "")
 				d.is(d.rewind(" keep-result "+name), "2", "")
 			})
 		})

@@ -84,6 +84,21 @@ func (rp *Repairs) planRewind(ctx context.Context, job *preview.InJob, ref api.I
 func (rp *Repairs) rewindSource(job *preview.InJob, reason string) preview.Source {
 	return preview.Source{
 		Forecast: rp.forecast, Displacement: rp.queueRefusal, HasSaga: rp.hasSaga, Schedules: rp.flow.ScheduledRuns(), Status: rp.runs.Status, Job: job, Reason: reason,
+		OpenChild: rp.openChild,
+	}
+}
+
+// openChild is [preview.Source].OpenChild.
+func (rp *Repairs) openChild(ctx context.Context, parent api.InstanceRef, name string) (history.InstanceID, error) {
+	open := []history.Status{history.Pending, history.Running, history.Suspended}
+	for q := (InstancesQuery{Hub: parent.Hub, Filter: history.Filter{Parent: parent.ID, Name: name, Status: open}, Limit: 1}); ; {
+		page, err := rp.runs.Instances(ctx, q)
+		if len(page.Instances) > 0 {
+			return page.Instances[0].Ref.ID, err
+		}
+		if q.Cursor = page.Cursor; err != nil || q.Cursor == "" {
+			return "", err
+		}
 	}
 }
 

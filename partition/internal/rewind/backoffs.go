@@ -3,7 +3,8 @@ package rewind
 import "github.com/reprise-run/reprise/history"
 
 // If the code retries a step, the history has only a timer for the back-off. In a run with a [history.Seed], that timer
-// names its try. In other runs, and in a loop of the user's own, each timer that has followed a failure at once may be one.
+// names its try. Where it does not, each timer that has followed a failure at once may be one. That is so in other runs, and
+// for the requests of durablehttp. A loop of the user's own needs no end to its retries, because each is a new step.
 
 // backOff describes the timers that an episode has started.
 type backOff struct {
@@ -18,7 +19,7 @@ func (w *Plan) findBackOffs() {
 		if noted = noted || !d.Seed().IsZero(); d.Body.Kind() != history.KindTimerCreated {
 			continue
 		}
-		timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(w.Cut), unfired: timers[d.Row].unfired || d.Outcome == nil && !noted}
+		timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(w.Cut), unfired: timers[d.Row].unfired || d.Outcome == nil}
 		if try := w.Past.Decisions[d.ID-d.sinceTry]; d.sinceTry > 0 && try != nil && d.Outcome == nil {
 			due[try.lastTry()] = true
 		}
@@ -31,7 +32,8 @@ func (w *Plan) findBackOffs() {
 		if _, found := timers[row]; !found && d.Local != nil && (history.Episode{Decided: w.Past.Rows[row]}).Paused() {
 			row++
 		}
-		d.backOff = backOff{timers[row].atCut, timers[row].unfired || due[d]}
+		guessed := !noted || d.keyed != nil
+		d.backOff = backOff{timers[row].atCut, timers[row].unfired && guessed || due[d]}
 	}
 }
 

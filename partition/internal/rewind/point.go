@@ -61,7 +61,8 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	}
 	renewed, _ := w.findRenewed(p, o) // [Plan.MarkRedone] objects
 	p.messagesAfter(renewed, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
-	if p.canceledIn() >= w.Cut || o.Guard.From != "" && fromErr == nil && slices.ContainsFunc(p.Rows[w.Cut:], asksToEnd) {
+	anyEndCounts := o.Guard.From != "" || o.KeepsCancellation && p.End.Status != history.Failed
+	if p.canceledIn() >= w.Cut || anyEndCounts && fromErr == nil && slices.ContainsFunc(p.Rows[w.Cut:], asksToEnd) {
 		if w.Uncancels = true; w.point == history.PointFailedStep {
 			w.point = history.PointEnded
 		}

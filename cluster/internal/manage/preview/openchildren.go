@@ -38,9 +38,30 @@ func checkOpenChildren(ctx context.Context, root api.InstanceRef, p *history.Pla
 			refusal = fmt.Sprintf("its sub-orchestration %q still runs, so it has no failure to keep; end it first; to wait for it, use --run-again %s",
 				s.Target, shell.Join([]string{s.Name}))
 		} else if chosen(history.Ignore) {
-			refusal = fmt.Sprintf("its sub-orchestration %q still runs, and would act beside the steps that replace it; "+
-				"cancel or terminate that one, and then repeat this command", s.Target)
+			refusal = stillRuns(s.Target)
 		}
 	}
-	return refusal, nil
+	if refusal != "" || p.MoreSteps == 0 {
+		return refusal, nil
+	}
+	return checkUnlistedChildren(ctx, root, g, from)
+}
+
+// checkUnlistedChildren is for the children that a long plan leaves out. A decision reaches them by their name.
+func checkUnlistedChildren(ctx context.Context, root api.InstanceRef, g *history.Guard, from Source) (refusal string, _ error) {
+	for _, d := range g.With().Decisions {
+		if d.HasNumber() || d.Choice != history.KeepFailure && d.Choice != history.Ignore {
+			continue
+		}
+		if child, err := from.OpenChild(ctx, root, d.Step); err != nil {
+			return "", fmt.Errorf("list its sub-orchestrations: %w", err)
+		} else if child != "" {
+			return stillRuns(child), nil
+		}
+	}
+	return "", nil
+}
+
+func stillRuns(child history.InstanceID) string {
+	return fmt.Sprintf("its sub-orchestration %q still runs, and would act beside the steps that replace it; cancel or terminate that one, and then try again", child)
 }

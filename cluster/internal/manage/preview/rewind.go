@@ -27,6 +27,8 @@ const refusedPatience = 500 * time.Millisecond
 type Source struct {
 	Forecast func(context.Context, api.ForecastRequest) (api.Forecast, error)
 	Status   func(context.Context, api.StatusRequest) (api.Instance, error)
+	// OpenChild returns a child with this name that has not ended, or "".
+	OpenChild func(_ context.Context, parent api.InstanceRef, name string) (history.InstanceID, error)
 	// Job is set if a job asks that has a point or decisions.
 	Job *InJob
 	// Reason is that of a rewind.

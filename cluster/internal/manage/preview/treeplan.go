@@ -23,7 +23,7 @@ func (p *treePlan) addChild(child *history.Plan) {
 	if child == nil {
 		return
 	}
-	p.Unused = slices.DeleteFunc(p.Unused, func(d history.Decision) bool { return !slices.Contains(child.Unused, d) })
+	p.Unused = slices.DeleteFunc(p.Unused, func(d history.Decision) bool { return !d.HasNumber() && !slices.Contains(child.Unused, d) })
 	for _, s := range child.Steps {
 		s.MayBeFrom = false
 		p.Steps = append(p.Steps, s)
