@@ -17,7 +17,7 @@ func (h *Host) handle() {
 	n := h.cfg.Network
 	n.Handle(methodAppend, h.guard(h.handleAppend))
 	n.Handle(methodValues, h.guard(h.handleValues))
-	n.Handle(methodFetch, h.guard(h.handleFetch))
+	n.Handle(methodFetch, h.guard(h.repairs.handleFetch))
 	n.Handle(methodVote, h.guard(h.handleVote))
 	n.Handle(methodPreVote, h.guard(h.handlePreVote))
 	n.Handle(methodTimeout, h.guard(h.handleTimeout))

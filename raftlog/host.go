@@ -57,6 +57,7 @@ type Host struct {
 	aside   asideReplicas
 	freer   spaceFreer
 	sweeper valueSweeper
+	repairs valueRepairs
 	noRoom  atomic.Bool // a compaction has failed for lack of space, since the flusher's last round
 
 	journalBytes atomic.Uint64 // what the journal of each replica may take; 0: not known
@@ -88,7 +89,7 @@ func newHost(cfg Config) *Host {
 	h.sweeper = valueSweeper{host: h, due: make(chan struct{}, 1), sweeping: make(chan struct{}, 1)}
 	h.open, h.closing = context.WithCancel(context.Background())
 	h.files, h.scrubber = newDamagedFiles(h), &scrubber{host: h, passing: make(chan struct{}, 1)}
-	h.flusher = newFlusher(h)
+	h.flusher, h.repairs.host = newFlusher(h), h
 	return h
 }
 

@@ -20,16 +20,23 @@ import (
 
 var errNoCopy = errors.New("no other replica has sent the value")
 
-// repair repairs the damaged files of the groups that run.
-func (s *valueSweeper) repair() (failed error) {
-	h := s.host
+// valueRepairs repairs the files of a host, and helps other hosts to repair theirs.
+type valueRepairs struct {
+	host *Host
+	// badSectors are the files that no repair reads again, because each such read may take seconds.
+	badSectors []valuefiles.File
+}
+
+// repairAll repairs the damaged files of the groups that run. Only one goroutine may call it.
+func (v *valueRepairs) repairAll() (failed error) {
+	h := v.host
 	damaged := h.DamagedFiles()
 	if len(damaged) == 0 {
 		return nil
 	}
 	for _, id := range h.values.All() {
 		g, path := h.group(GroupID(id.Group)), h.values.Path(id)
-		if g == nil || !slices.Contains(damaged, path) || slices.Contains(s.badSectors, id) {
+		if g == nil || !slices.Contains(damaged, path) || slices.Contains(v.badSectors, id) {
 			continue
 		}
 		run, done := g.running(), make(chan error, 1)
@@ -38,7 +45,7 @@ func (s *valueSweeper) repair() (failed error) {
 		}
 		if err := <-done; err != nil {
 			if errno.Is(err, syscall.EIO) {
-				s.badSectors = append(s.badSectors, id)
+				v.badSectors = append(v.badSectors, id)
 			}
 			failed = errors.Join(failed, fmt.Errorf("repair %s: %w", path, err))
 			continue
@@ -103,7 +110,8 @@ func (r *raftRun) repairValue(ref valuefiles.Ref, key []byte) error {
 }
 
 // handleFetch answers with the block of a value, or with nothing. The request has the reference, and perhaps a key.
-func (h *Host) handleFetch(from peer.NodeID, body []byte, answer reply) {
+func (v *valueRepairs) handleFetch(from peer.NodeID, body []byte, answer reply) {
+	h := v.host
 	g, _, d, err := h.accept(from, body)
 	if err != nil {
 		answer(nil, err)

@@ -39,8 +39,6 @@ type valueSweeper struct {
 	host     *Host
 	due      chan struct{} // capacity 1
 	sweeping chan struct{} // capacity 1: held during a sweep
-	// badSectors are the files that no repair reads again, because each such read may take seconds. Only run uses it.
-	badSectors []valuefiles.File
 }
 
 // run repairs damaged files and makes the usual sweeps, until the host closes.
@@ -52,7 +50,7 @@ func (s *valueSweeper) run() {
 			return
 		case <-s.due:
 		}
-		if err := s.repair(); err != nil && !h.ended() {
+		if err := h.repairs.repairAll(); err != nil && !h.ended() {
 			h.cfg.Logger.Debug("could not repair a file of values yet", "error", err) // the damage is reported
 		}
 		if err := s.sweep(h.open, usualSweep); err != nil && !h.ended() {
