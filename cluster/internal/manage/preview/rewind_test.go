@@ -92,7 +92,7 @@ func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
 	for given, want := range map[*history.Guard]*history.Guard{nil: {}, {From: "3", Decisions: both}: {Decisions: both}} {
 		p, err := Rewind(t.Context(), root, "", given, Source{
 			OpenChild: func(context.Context, api.InstanceRef, string) (history.InstanceID, error) { return "", nil },
-			Status: noRun,
+			Status:    noRun,
 			Forecast: func(_ context.Context, req api.ForecastRequest) (api.Forecast, error) {
 				if !reflect.DeepEqual(req.Guard, want) {
 					t.Errorf("the child gets %+v, want %+v", req.Guard, want)
