@@ -229,8 +229,12 @@ func (o *order) stoppedAt(id reprise.InstanceID, sent time.Time) time.Time {
 	in, err := o.client.Status(o.ctx, id)
 	o.tolerate("read the earlier executions", err)
 	for _, old := range in.Earlier {
-		if old.ReplacedBy == history.Rewind && old.Ended.After(sent) {
+		switch {
+		case old.ReplacedBy != history.Rewind || !old.Ended.After(sent):
+		case old.Status == history.Terminated:
 			return old.Ended
+		default: // it has ended by itself while the rewind was on its way, in the same instant as its last steps
+			return old.Ended.Add(1)
 		}
 	}
 	return sent.Add(-1)
