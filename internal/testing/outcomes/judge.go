@@ -176,6 +176,7 @@ func (j judge) repetitions() {
 			switch {
 			case a.Path != b.Path || a.part != b.part || a.instance != b.instance || j.startedAnew(a.life, b.life):
 			case a.life < b.life && a.void && a.voided < b.life: // it is redone
+			case a.life < b.life && a.void && a.instance != j.root && !a.voidedAt.IsZero() && a.voidedAt.Before(b.from): // its child ran on, undid it, and went back later
 			case atLeastOnce.excuses(s.Do == Mail && a.key == b.key) && (!s.has(AtMostOnce) || s.has(Retry, RetryWith) || j.repeatsAllowed(a.life, b.life)):
 			default:
 				j.complain(callActsOnce, "%s has the key %q, and %s has %q", a.receipt, a.key, b.receipt, b.key)
