@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 // A local activity waits for its retry, and has begun just before the named step. It has not failed yet, so its retries
@@ -95,5 +96,28 @@ func TestRerunAsksAboutAnActivityInItsBackOff(t *testing.T) {
 		d.is(d.start(), "Running", "declined ask(q)")
 		d.refuses("ask", "--run-again pay", "Running")
 		d.is(d.rewind("ask run-again pay"), "Running", "declined ask(q)")
+	})
+}
+
+// The back-off has fired, but a cancellation has come before the next try. So the retries had not ended.
+func TestKeptFailureEndsTheRetriesAfterABackOffHasFired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newBureau(t, startInNode, func(o *reprise.Orchestration) (string, error) {
+			if _, err := bureauAsk.Call(o, "q"); err != nil {
+				return "", err
+			}
+			payment := bureauPay.Start(o, "declined", reprise.Local(), reprise.RetryForever(90*time.Second))
+			if _, err := bureauSend.Call(o, "a"); err != nil {
+				return "", err
+			}
+			return payment.Await(o)
+		})
+		c, ctx := d.Client(), t.Context()
+		d.is(d.start(), "Running", "ask(q) declined send(a)")
+		succeeds(t, c.Suspend(ctx, "order", ""), client.Cancel(ctx, c, "order"))
+		time.Sleep(time.Hour) // simulated
+		d.is(c.Resume(ctx, "order", ""), "Canceled", "")
+		revive := client.RewindOptions{Guard: backTo("ask keep-failure pay"), Undone: history.Undone("").AllowRepeats()}
+		d.is(c.RewindWith(ctx, "order", revive), "Failed", "ask(q)")
 	})
 }

@@ -9,7 +9,7 @@ import "github.com/reprise-run/reprise/history"
 // backOff describes the timers that an episode has started.
 type backOff struct {
 	atCut   bool // one is open there, so the code may wait for the next try
-	unfired bool // a retry was due, or may have been: the code has not seen its back-off fire
+	unfired bool // a retry was due, or may have been: the code has not begun it
 }
 
 // findBackOffs sets [Decision].backOff.
@@ -20,8 +20,9 @@ func (w *Plan) findBackOffs() {
 			continue
 		}
 		timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(w.Cut), unfired: timers[d.Row].unfired || d.Outcome == nil}
-		if try := w.Past.Decisions[d.ID-d.sinceTry]; d.sinceTry > 0 && try != nil && d.Outcome == nil {
-			due[try.lastTry()] = true
+		if try := w.Past.Decisions[d.ID-d.sinceTry]; d.sinceTry > 0 && try != nil {
+			last := try.lastTry() // a cancellation may have come between the back-off of a local activity and its next try
+			due[last] = due[last] || d.Outcome == nil || last.Local != nil && last.ID < d.ID
 		}
 	}
 	for _, d := range w.Past.Decisions {
