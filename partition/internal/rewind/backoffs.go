@@ -8,8 +8,8 @@ import "github.com/reprise-run/reprise/history"
 
 // backOff describes the timers that an episode has started.
 type backOff struct {
-	atCut   bool // one is open there, so the code may wait for the next try
-	unfired bool // a retry was due, or may have been: the code has not begun it
+	atCut    bool // one is open there, so the code may wait for the next try
+	retryDue bool // a retry was due, or may have been: the code has not begun it
 }
 
 // findBackOffs sets [Decision].backOff.
@@ -19,7 +19,7 @@ func (w *Plan) findBackOffs() {
 		if noted = noted || !d.Seed().IsZero(); d.Body.Kind() != history.KindTimerCreated {
 			continue
 		}
-		timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(w.Cut), unfired: timers[d.Row].unfired || d.Outcome == nil}
+		timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(w.Cut), retryDue: timers[d.Row].retryDue || d.Outcome == nil}
 		if try := w.Past.Decisions[d.ID-d.sinceTry]; d.sinceTry > 0 && try != nil {
 			last := try.lastTry() // a cancellation may have come between the back-off of a local activity and its next try
 			due[last] = due[last] || d.Outcome == nil || last.Local != nil && last.ID < d.ID
@@ -34,7 +34,7 @@ func (w *Plan) findBackOffs() {
 			row++
 		}
 		guessed := !noted || d.keyed != nil
-		d.backOff = backOff{timers[row].atCut, timers[row].unfired && guessed || due[d]}
+		d.backOff = backOff{timers[row].atCut, timers[row].retryDue && guessed || due[d]}
 	}
 }
 

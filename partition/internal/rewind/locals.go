@@ -89,4 +89,4 @@ func (w *Plan) settleLocals() {
 
 // losesRetry reports whether the history loses an attempt after which retries may have been due. Such a call has not
 // failed, but was ended from outside. If its retries have no end, it would get a kept failure for ever.
-func (w *Plan) losesRetry(d *Decision) bool { return d.Row >= w.Cut && d.backOff.unfired }
+func (w *Plan) losesRetry(d *Decision) bool { return d.Row >= w.Cut && d.backOff.retryDue }

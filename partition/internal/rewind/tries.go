@@ -79,7 +79,7 @@ func (d *Decision) keptFailure() *history.Failure {
 		f = new(*f)
 		f.MayHaveActed = true
 	}
-	if f != nil && d.backOff.unfired { // the next try would be a new step, and act; or get this failure, perhaps for ever
+	if f != nil && d.backOff.retryDue { // the next try would be a new step, and act; or get this failure, perhaps for ever
 		f = new(*f)
 		f.NonRetriable = true
 	}

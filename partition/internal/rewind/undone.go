@@ -107,14 +107,14 @@ func (w *Plan) voidUndone() {
 func (w *Plan) keepSettled() {
 	later, overcome := make(map[*Tries]bool), w.Past.overcomeTries(w.wrapped)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
-		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn && !d.backOff.unfired || !d.Void && (overcome[d] != nil || w.keepsFailure(d)))
+		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn && !d.backOff.retryDue || !d.Void && (overcome[d] != nil || w.keepsFailure(d)))
 		if t := d.Tries; t != nil { // its last try decides
 			if !later[t] && d.Settled {
 				t.Failure = new(*d.Outcome)
 				t.Failure.Body = &history.TaskFailed{TaskID: d.ID, Failure: d.keptFailure()}
 			}
 			later[t], d.Settled = true, t.Failure != nil
-		} else if d.Settled && d.backOff.unfired && overcome[d] == nil {
+		} else if d.Settled && d.backOff.retryDue && overcome[d] == nil {
 			d.Outcome = new(*d.Outcome)
 			d.Outcome.Body = FailureOf(KindOf(d.Body), d.ID, d.keptFailure())
 		}
