@@ -157,6 +157,7 @@ func (a *activity) bind(r *Registry, fn function[context.Context]) error {
 		}
 		return output, nil
 	}
+	a.bindJob(r, fn)
 	return nil
 }
 

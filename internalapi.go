@@ -117,6 +117,9 @@ func (r *Registry) observe(began func(internalapi.Step, history.Payload), retrie
 	for name, program := range r.orchestrators {
 		r.orchestrators[name] = observed(program)
 	}
+	for name, program := range r.builtIn {
+		r.builtIn[name] = observed(program)
+	}
 	for _, all := range r.versions {
 		for i := range all {
 			all[i].program = observed(all[i].program)

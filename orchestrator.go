@@ -49,6 +49,19 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 	if err := checkVersion(d.version); err != nil {
 		return fmt.Errorf("bind orchestration %q: %w", d.name, err)
 	}
+	program := d.program(r, fn)
+	if d.version != "" {
+		r.bindVersion(d.name, d.version, program)
+		r.inputs.Orchestrators[d.name+"@"+d.version] = describeInput(r, fn.in)
+	} else {
+		r.inputs.Orchestrators[d.name] = describeInput(r, fn.in)
+		r.orchestrators[d.name] = program
+	}
+	return nil
+}
+
+// program returns what the engine runs for fn.
+func (d orchestrator) program(r *Registry, fn function[*Orchestration]) engine.Program {
 	what := fmt.Sprintf("orchestration %q", d.name)
 	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, what, newFieldCheck(r, fn.in, "input of "+what), fn.newInput,
 		func(c *OrchestrationCall, in any) (any, error) {
@@ -58,7 +71,7 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 				return out, err
 			})
 		}))
-	program := func(h *engine.Handle) (history.Payload, *history.Failure) {
+	return func(h *engine.Handle) (history.Payload, *history.Failure) {
 		o := newOrchestration(h, r)
 		var output history.Payload
 		var err error
@@ -95,14 +108,6 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 		}
 		return output, nil
 	}
-	if d.version != "" {
-		r.bindVersion(d.name, d.version, program)
-		r.inputs.Orchestrators[d.name+"@"+d.version] = describeInput(r, fn.in)
-	} else {
-		r.inputs.Orchestrators[d.name] = describeInput(r, fn.in)
-		r.orchestrators[d.name] = program
-	}
-	return nil
 }
 
 // Start starts a sub-orchestration and returns a future of its output. The

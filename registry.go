@@ -33,7 +33,8 @@ type Registry struct {
 
 	mu            sync.Mutex // guards the fields below
 	orchestrators map[string]engine.Program
-	versions      map[string][]bound // of orchestrators, by name; oldest first
+	versions      map[string][]bound        // of orchestrators, by name; oldest first
+	builtIn       map[string]engine.Program // orchestrators that Reprise binds by itself; the user's of the same name win
 	activities    map[string]ActivityFunc
 	limits        map[string]ActivityLimits
 	inputs        history.Inputs
@@ -72,6 +73,7 @@ func WithLogger(l *slog.Logger) RegistryOption { return func(r *Registry) { r.lo
 // NewRegistry returns an empty registry.
 func NewRegistry(opts ...RegistryOption) *Registry {
 	r := &Registry{registryOptions: registryOptions{codec: JSON, edition: patches.NewestEdition}, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
+	r.builtIn = map[string]engine.Program{}
 	r.inputs = history.Inputs{Activities: map[string]string{}, Orchestrators: map[string]string{}}
 	for _, opt := range opts {
 		opt(r)
@@ -96,6 +98,7 @@ func (r *Registry) With(more *Registry) *Registry {
 		both.errs = append(both.errs, takenTwice("entity", both.entities, from.entities)...)
 		maps.Copy(both.orchestrators, from.orchestrators)
 		maps.Copy(both.versions, from.versions)
+		maps.Copy(both.builtIn, from.builtIn)
 		maps.Copy(both.activities, from.activities)
 		maps.Copy(both.limits, from.limits)
 		maps.Copy(both.inputs.Activities, from.inputs.Activities)
@@ -176,12 +179,23 @@ func (r *Registry) Entity(name string) (*EntityCode, bool) {
 	return code, ok
 }
 
-// Orchestrators returns the names of bound orchestrators, sorted. A name with several
+// Orchestrators returns the names of the orchestrators that you have bound, sorted. A name with several
 // versions appears once.
 func (r *Registry) Orchestrators() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	names := slices.AppendSeq(slices.Collect(maps.Keys(r.orchestrators)), maps.Keys(r.versions))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Runnable returns the names of all orchestrators that the registry can run, sorted: those of [Registry.Orchestrators],
+// and those that Reprise binds by itself, such as each [Activity.Job].
+func (r *Registry) Runnable() []string {
+	names := r.Orchestrators()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	names = slices.AppendSeq(names, maps.Keys(r.builtIn))
 	slices.Sort(names)
 	return slices.Compact(names)
 }

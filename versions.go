@@ -184,6 +184,9 @@ func (r *Registry) OrchestratorOf(name, version string) (engine.Program, error) 
 		return p, nil
 	}
 	if len(all) == 0 {
+		if p, ok := r.builtIn[name]; ok {
+			return p, nil
+		}
 		return nil, reason.UnknownName.With(name).Mark(fmt.Errorf("%q is not bound", name))
 	}
 	var known []string

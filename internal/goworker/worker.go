@@ -56,7 +56,7 @@ func New(cfg Config) *Worker {
 			Name: cfg.Name, Limits: cfg.Limits, AttemptBytes: attemptBytes - int64(inputs.maxBytes), Movable: true,
 			About: history.GoWorker{Process: rand.Text(), Program: cfg.Program, Release: layout.Release, Labels: cfg.Labels, Versions: r.Versions(), Spans: cfg.Spans != nil, ActivityLimits: activityLimits(r)},
 			Names: [history.WorkKinds][]string{
-				history.OrchestratorWork: r.Orchestrators(), history.ActivityWork: r.Activities(), history.EntityWork: r.Entities(),
+				history.OrchestratorWork: r.Runnable(), history.ActivityWork: r.Activities(), history.EntityWork: r.Entities(),
 			},
 		},
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/hosts/lastwords"
 	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -37,7 +38,7 @@ func (h *Hosts) describeHosts() (all []calls.Host) {
 	}
 	withWithheld := func(names, withheld []string) []string {
 		withheld = slices.DeleteFunc(slices.Clone(withheld), func(name string) bool { return history.WorkOf("", name, "").Kind == history.EntityWork })
-		return slices.Sorted(slices.Values(append(withheld, names...)))
+		return builtin.Without(slices.Sorted(slices.Values(append(withheld, names...))))
 	}
 	ofUser := func(names []string, kind history.WorkKind) []string {
 		return slices.DeleteFunc(slices.Clone(names), func(name string) bool {

@@ -56,7 +56,7 @@ func NewCode(registry *reprise.Registry, options executor.Options) *Code {
 
 // Orchestrations returns the names of the orchestrators that are bound and not withheld, sorted.
 func (c *Code) Orchestrations() []string {
-	return slices.DeleteFunc(c.Registry.Orchestrators(), c.withholds)
+	return slices.DeleteFunc(c.Registry.Runnable(), c.withholds)
 }
 
 // Versions returns their versions as "name@version", sorted.

@@ -124,7 +124,7 @@ func (h *Hosts) nodeReleasesFor(work history.Work) (all []rollout.Host) {
 	if h.code.HasYielded(work) {
 		return nil
 	}
-	bound, binding := h.code.Registry.Orchestrators, h.nodesWithOrchestrator
+	bound, binding := h.code.Registry.Runnable, h.nodesWithOrchestrator
 	if work.Kind == history.EntityWork {
 		bound, binding = h.code.entities.Names, h.nodesWithEntity
 	}

@@ -17,7 +17,7 @@ type layer struct {
 
 // layers go from the bottom to the top. A new package gets the layer of its folder, so this table seldom changes.
 var layers = []layer{
-	{name: "data", packages: `history schedule timeline why internal/actions internal/batches internal/codecs internal/cron internal/decision internal/delta internal/envelope
+	{name: "data", packages: `history schedule timeline why internal/actions internal/batches internal/builtin internal/codecs internal/cron internal/decision internal/delta internal/envelope
 		internal/freeze internal/goroutine internal/guard internal/hubsettings internal/jsonrules internal/longjson internal/pack internal/parse internal/patches internal/private internal/reason internal/rewindways internal/shell internal/steady internal/stepnames internal/tagfilter`},
 	{name: "engine", on: "data", packages: "engine/..."},
 	{name: "partition", on: "data", packages: "partition/..."},
