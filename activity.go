@@ -283,11 +283,17 @@ func AtMostOnce() ActivityOption {
 	return activityOption(func(s *activityOptions) { s.task.AtMostOnce = true })
 }
 
-// Priority orders the attempts that wait in a partition for free capacity: higher
-// priorities go first. The default is 0.
-func Priority(p int32) ActivityOption {
-	return activityOption(func(s *activityOptions) { s.task.Priority = p })
-}
+// Priority lets work that waits go first: the higher, the earlier. The default is 0.
+//
+// For an activity, it orders the attempts that wait in a partition for free capacity. For a sub-orchestration, it orders
+// the runs that wait in a [Queue]. There it needs [InQueue], and must be from -100 to 100.
+func Priority(p int32) PriorityOption { return PriorityOption{p} }
+
+// PriorityOption is an [ActivityOption] and a [ChildOption]; see [Priority].
+type PriorityOption struct{ priority int32 }
+
+func (p PriorityOption) activity(s *activityOptions) { s.task.Priority = p.priority }
+func (p PriorityOption) child(s *childOptions)       { s.priority = int(p.priority) }
 
 // FairnessKey names the tenant or customer that the activity runs for. If several attempts
 // of an activity with the same [Priority] wait for free capacity, the keys take turns, no

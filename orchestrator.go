@@ -225,7 +225,7 @@ func (d orchestrator) input(c Codec, what string, in any, options childOptions) 
 func (o *Orchestration) Parent() *history.ParentInstance { return o.h.Started().Parent }
 
 // ChildOption sets how an orchestration is started by another one: [ChildID], [ChildTags],
-// [ChildVersion], [InQueue], [ReplaceCompleted], [Retry], [RetryWith], [TellEndTo], [Timeout].
+// [ChildVersion], [InQueue], [Priority], [ReplaceCompleted], [Retry], [RetryWith], [TellEndTo], [Timeout].
 type ChildOption interface{ child(*childOptions) }
 
 type childOptions struct {
@@ -238,6 +238,7 @@ type childOptions struct {
 	queue   *history.QueueEntry
 	err     error
 
+	priority          int
 	replacesCompleted bool
 	tellEndOf         string // the entity that has the operation tellEnd
 }
@@ -250,6 +251,9 @@ func applyChild(from Sender, opts []ChildOption) childOptions {
 	}
 	if o, ok := from.(*Orchestration); ok && len(o.registry.inherited) > 0 {
 		ChildTags(o.inherit(options.tags)).child(&options)
+	}
+	if options.err == nil {
+		options.err = options.queue.SetPriority(options.priority)
 	}
 	if options.err == nil {
 		options.err = checkTagNames(from, options.tags)

@@ -22,8 +22,8 @@ var (
 )
 
 // Queue limits how many orchestrations run at the same time in a task hub. A run has a place in its queue from the
-// start of its code until its end. Until a place is free, it is pending. Runs of one key get their places in the order
-// of their starts.
+// start of its code until its end. Until a place is free, it is pending. Runs of one key and [Priority] get their places
+// in the order of their starts.
 //
 //	var Runs = reprise.NewQueue("runs", reprise.PerKey(3), reprise.InAll(200))
 //
@@ -64,7 +64,7 @@ func (q Queue) Err() error {
 }
 
 // QueueOption sets a limit of a [Queue]: [PerKey], [InAll], [MaxWaiting], [RefuseWhenFull], [CancelOldest],
-// [CancelWithoutPlace].
+// [CancelWithoutPlace], [FreeWhileWaiting].
 type QueueOption func(*Queue)
 
 // PerKey lets at most n runs of each key have a place.
@@ -94,10 +94,19 @@ func CancelOldest() QueueOption {
 	return func(q *Queue) { q.setWhenFull(history.FullCancelsOldest) }
 }
 
-// CancelWithoutPlace is [CancelOldest], and also cancels a run that is in [Orchestration.WithoutPlace]. Such a run
-// then frees a place of [InAll], but still counts for [PerKey].
+// CancelWithoutPlace is [CancelOldest], and also cancels a run that is in [Orchestration.WithoutPlace], or has
+// lost its place by [FreeWhileWaiting]. Such a run then frees a place of [InAll], but still counts for [PerKey].
 func CancelWithoutPlace() QueueOption {
 	return func(q *Queue) { q.setWhenFull(history.FullCancelsWithoutPlace) }
+}
+
+// FreeWhileWaiting takes the place from a run that only waits for an event or an update, such as an approval. Timers
+// may be set meanwhile. When the run has work again, it waits for a place, before those that have not begun. A run
+// keeps its place while it only sleeps, or has an open activity, sub-orchestration, call or critical section.
+//
+// It leaves nothing in the history, so you can add or remove it while instances are open.
+func FreeWhileWaiting() QueueOption {
+	return func(q *Queue) { q.limits.FreeWhileWaiting = true }
 }
 
 // setLimit refuses 0, which would mean "no limit" to the cluster and "none" to the reader.

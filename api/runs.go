@@ -39,6 +39,8 @@ type NewRun struct {
 	Queue string `json:"queue,omitempty"`
 	// QueueKey is its key in the queue.
 	QueueKey string `json:"queueKey,omitempty"`
+	// Priority is its priority in the queue, from -100 to 100. A higher one gets its place first.
+	Priority int `json:"priority,omitempty"`
 	// QueueLimits declares the queue, as its code would. Without it, a program or an operator must have declared it.
 	QueueLimits *history.QueueLimits `json:"queueLimits,omitempty"`
 	// StartAt is when the code may begin.

@@ -30,6 +30,8 @@ type RunStatus struct {
 	// Queue is the queue in which it needs a place, and QueueKey its key there; empty if there is none.
 	Queue    string `json:"queue,omitempty"`
 	QueueKey string `json:"queueKey,omitempty"`
+	// Priority is its priority in the queue.
+	Priority int `json:"priority,omitempty"`
 
 	// The Go client does not set the fields below in the answer to a wait.
 
@@ -87,7 +89,7 @@ func (in *Instance) RunStatus() RunStatus {
 		s.Parent = in.Parent.Instance
 	}
 	if in.Queue != nil {
-		s.Queue, s.QueueKey = in.Queue.Queue, in.Queue.Key
+		s.Queue, s.QueueKey, s.Priority = in.Queue.Queue, in.Queue.Key, in.Queue.Priority
 	}
 	return s
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -28,12 +29,18 @@ func InQueueNamed(queue, key string) StartOption {
 	return func(s *start) { s.queue, s.queueErr = &history.QueueEntry{Queue: queue, Key: key}, nil }
 }
 
-// checkQueue returns what is wrong with the queue of the start.
+// WithPriority lets the run get its place before the waiting runs with a lower priority. It is from -100 to 100, and 0 by
+// default. It needs [InQueue] or [InQueueNamed].
+func WithPriority(priority int) StartOption {
+	return func(s *start) { s.priority = priority }
+}
+
+// checkQueue adds the priority to the queue of the start, and returns what is wrong with them.
 func (s *start) checkQueue() error {
 	if s.queueErr != nil {
 		return s.queueErr
 	}
-	return s.queue.Validate()
+	return cmp.Or(s.queue.SetPriority(s.priority), s.queue.Validate())
 }
 
 // startIn returns the start that a prepared request has, or nil.

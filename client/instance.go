@@ -35,6 +35,7 @@ func instanceFromWire(m *durabletask.OrchestrationState) Instance {
 		Parent:         history.InstanceID(m.GetParentInstanceId().GetValue()),
 		Queue:          m.GetQueue(),
 		QueueKey:       m.GetQueueKey(),
+		Priority:       int(m.GetQueuePriority()),
 	}
 }
 

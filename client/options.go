@@ -80,6 +80,7 @@ type start struct {
 	// queue is nil without [InQueue]. queueErr is what is wrong with its declaration.
 	queue    *history.QueueEntry
 	queueErr error
+	priority int
 	// What happens if an instance has the ID; by default, the start fails.
 	replaced []history.Status
 	once     bool

@@ -248,6 +248,8 @@ func (c Cause) String() string {
 		return "a worker that can continue it: " + c.Reason
 	case c.Code == string(reason.SkippedEvent):
 		return fmt.Sprintf("event %q: %s", c.Target, c.Reason)
+	case c.State == PlaceFreed:
+		return fmt.Sprintf("%v %q, without a place in its queue", c.Kind, c.Target)
 	case c.Kind == WaitsForEvent || c.Kind == WaitsForUpdate:
 		return fmt.Sprintf("%v %q", c.Kind, c.Target)
 	case c.Kind == WaitsForActivity:

@@ -110,10 +110,10 @@ func every() []Event {
 		{ID: NoID, Time: at, Body: &ExecutionStarted{Name: "shop.kid", ExecutionID: "08ff", ReplacesEnded: true}},
 		{ID: NoID, Time: at, Body: &EntityOperationCalled{Operation: "get", Section: NoID, Request: "r1", Sent: at}},
 		{ID: NoID, Time: at, Body: &ExecutionStarted{Name: "o", Queue: &QueueEntry{Queue: "runs", Key: "acme"}}},
-		{ID: 40, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: "kid", Queue: &QueueEntry{Queue: "runs", Limits: &QueueLimits{3, 200, 10, FullCancelsOldest}}}},
+		{ID: 40, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: "kid", Queue: &QueueEntry{Queue: "runs", Limits: &QueueLimits{3, 200, 10, FullCancelsOldest, false}}}},
 		{ID: 41, Time: at, Body: &PlaceReleased{}}, {ID: 42, Time: at, Body: &PlaceRequested{}}, {ID: NoID, Time: at, Body: &PlaceGranted{TaskID: 42}},
 		{ID: NoID, Time: at, Body: &QueueMessage{
-			Op: QueueAsk, Entry: QueueEntry{"runs", "acme", &QueueLimits{PerKey: 3}}, Ticket: Ticket{"09ff", 7}, MayRefuse: true, Tentative: true, Returning: true, OldLimits: true,
+			Op: QueueAsk, Entry: QueueEntry{"runs", "acme", &QueueLimits{PerKey: 3}, 0}, Ticket: Ticket{"09ff", 7}, MayRefuse: true, Tentative: true, Returning: true, OldLimits: true,
 		}},
 		{ID: NoID, Time: at, Body: &QueueMessage{Op: QueueRefuse, Failure: &Failure{Type: FailureQueueFull, Message: "full"}}},
 		{ID: 43, Time: at, Body: &TaskScheduled{Name: "t", Options: &TaskOptions{
@@ -136,6 +136,9 @@ func every() []Event {
 		{ID: 48, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: StepKey{3}.Child(), Name: "shop.kid", Generated: true}},
 		{ID: 0, Time: at, Body: EditionRecord(2), Extra: Seed{4}.Extra()},
 		{ID: NoID, Time: at, Body: &TaskCompleted{TaskID: 47, Attempts: []Attempt{{Number: 2, Node: "n1", KeyRead: true}}}},
+		{ID: 49, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: "kid", Queue: &QueueEntry{Queue: "runs", Limits: &QueueLimits{PerKey: 3, FreeWhileWaiting: true}, Priority: -7}}},
+		{ID: NoID, Time: at, Body: &QueueMessage{Op: QueueAsk, Entry: QueueEntry{Queue: "runs", Priority: 100}, Ordered: true}},
+		{ID: NoID, Time: at, Body: &QueueMessage{Op: QueueGrant, Entry: QueueEntry{Queue: "runs"}, Ordered: true, Frees: true}},
 	}
 }
 

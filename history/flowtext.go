@@ -131,15 +131,19 @@ func (c Cause) Position() QueuePosition {
 	return *c.Queue
 }
 
-// Rank returns "number 4" or "at least number 1000"; empty if the number is not known.
+// Rank returns "number 4", "number 4 with priority 10" or "at least number 1000"; empty if the number is not known.
 func (p QueuePosition) Rank() string {
-	switch {
-	case p.Number == 0:
+	if p.Number == 0 {
 		return ""
-	case p.AtLeast:
-		return fmt.Sprintf("at least number %d", p.Number)
 	}
-	return fmt.Sprintf("number %d", p.Number)
+	rank := fmt.Sprintf("number %d", p.Number)
+	if p.AtLeast {
+		rank = "at least " + rank
+	}
+	if p.Priority != 0 {
+		rank += fmt.Sprintf(" with priority %d", p.Priority)
+	}
+	return rank
 }
 
 // QueueObstacle returns a clause that says why a queue grants no place; empty if that is not known.

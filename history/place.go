@@ -57,6 +57,8 @@ type (
 		// Prepared is when the code has made a start that was sent later, in nanoseconds since 1970; otherwise 0. Its
 		// limits replace none that were declared since.
 		Prepared int64
+		// Frees is set in a grant if the queue has [QueueLimits].FreeWhileWaiting.
+		Frees bool
 	}
 )
 
@@ -143,7 +145,7 @@ func (b *QueueMessage) fields(c *pack.Codec) {
 	if !c.Next() {
 		return
 	}
-	c.Array(8)
+	c.Array(pack.Count(8, b.Entry.Priority != 0, b.Frees), 8, 9, 10)
 	c.Bool(&b.Ordered)
 	pack.Text(c, &b.For)
 	pack.Number(c, &b.Age)
@@ -152,6 +154,8 @@ func (b *QueueMessage) fields(c *pack.Codec) {
 	c.Bool(&b.Away)
 	pointer(c, &b.Strays)
 	pack.Number(c, &b.Prepared)
+	pack.Number(c, &b.Entry.Priority)
+	c.Bool(&b.Frees)
 }
 
 func (*PlaceReleased) describe(*line)    {}
@@ -160,6 +164,6 @@ func (b *PlaceGranted) describe(l *line) { l.id(b.TaskID) }
 
 func (b *QueueMessage) describe(l *line) {
 	b.Entry.describe(l.word(b.Op.String()))
-	l.flag("may-refuse", b.MayRefuse).flag("tentative", b.Tentative).flag("returning", b.Returning).failure(b.Failure)
+	l.flag("may-refuse", b.MayRefuse).flag("tentative", b.Tentative).flag("returning", b.Returning).flag("frees", b.Frees).failure(b.Failure)
 	l.quoted("for", string(b.For))
 }

@@ -3,6 +3,7 @@ package history
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -45,7 +46,12 @@ type QueueLimits struct {
 	// WhenFull is for a new run whose key has no free place. 0: it waits. 1: it is refused. 2: the oldest run is canceled.
 	// 3: likewise, and a run that has given its place up counts, too.
 	WhenFull WhenFull `json:"whenFull,omitempty"`
+	// FreeWhileWaiting takes the place from a run that only waits for an event or an update, until it has work again.
+	FreeWhileWaiting bool `json:"freeWhileWaiting,omitempty" msgpack:",omitempty"`
 }
+
+// Frees reports whether FreeWhileWaiting is set. l may be nil.
+func (l *QueueLimits) Frees() bool { return l != nil && l.FreeWhileWaiting }
 
 // MayRefuse reports whether a queue with these limits refuses some starts.
 func (l QueueLimits) MayRefuse() bool { return l.WhenFull == FullRefuses || l.MaxWaiting > 0 }
@@ -67,11 +73,12 @@ func (l QueueLimits) Validate() error {
 }
 
 func (l *QueueLimits) fields(c *pack.Codec) {
-	c.Array(4)
+	c.Array(pack.Count(4, l.FreeWhileWaiting), 4, 5)
 	pack.Number(c, &l.PerKey)
 	pack.Number(c, &l.InAll)
 	pack.Number(c, &l.MaxWaiting)
 	pack.Number(c, &l.WhenFull)
+	c.Bool(&l.FreeWhileWaiting)
 }
 
 // QueueEntry says in which queue a run takes a place.
@@ -80,22 +87,65 @@ type QueueEntry struct {
 	Key   string `json:"key,omitempty"`
 	// Limits are those that the starting code declares. Nil: it knows only the name of the queue.
 	Limits *QueueLimits `json:"limits,omitempty"`
+	// Priority orders the runs that wait: a higher one goes first. It is from -100 to 100.
+	Priority int `json:"priority,omitempty" msgpack:",omitempty"`
+}
+
+// The bounds of the priority of a run.
+const (
+	MinQueuePriority = -100
+	MaxQueuePriority = 100
+)
+
+// PriorityLevel is the format level from which runs have priorities, and queues have FreeWhileWaiting.
+const PriorityLevel = 8
+
+// NeedsPriorityLevel reports whether the entry has something that nodes below [PriorityLevel] cannot read. e may be nil.
+func (e *QueueEntry) NeedsPriorityLevel() bool {
+	return e != nil && (e.Priority != 0 || e.Limits.Frees())
+}
+
+// SetPriority gives the entry of a start a priority, or reports why it cannot have it. e is nil for a start without a queue.
+func (e *QueueEntry) SetPriority(priority int) error {
+	switch {
+	case priority == 0:
+		return nil
+	case e == nil:
+		return errors.New("a priority orders the runs of a queue, and the start names no queue")
+	}
+	e.Priority = priority
+	return ValidateQueuePriority(priority)
+}
+
+// WithoutLimits returns a copy that declares nothing.
+func (e *QueueEntry) WithoutLimits() *QueueEntry {
+	bare := *e
+	bare.Limits = nil
+	return &bare
 }
 
 // The tags that start a run in a queue, for callers that have no other way to say it.
 const (
-	QueueTag    = "reprise.queue"
-	QueueKeyTag = "reprise.queue-key"
+	QueueTag         = "reprise.queue"
+	QueueKeyTag      = "reprise.queue-key"
+	QueuePriorityTag = "reprise.queue-priority"
 )
 
-// QueueOfTags returns the queue that the tags of a start name, or nil.
+// QueueOfTags returns the queue that the tags of a start name, or nil. If the tags are not valid, neither is the entry.
 func QueueOfTags(tags map[string]string) *QueueEntry {
 	name, named := tags[QueueTag]
 	key, keyed := tags[QueueKeyTag]
-	if !named && !keyed {
+	priority, ranked := tags[QueuePriorityTag]
+	if !named && !keyed && !ranked {
 		return nil
 	}
-	return &QueueEntry{Queue: name, Key: key}
+	e := &QueueEntry{Queue: name, Key: key}
+	if n, err := strconv.ParseInt(priority, 10, 32); err == nil {
+		e.Priority = int(n)
+	} else if ranked {
+		e.Priority = MaxQueuePriority + 1
+	}
+	return e
 }
 
 // Validate reports what is wrong with the entry. Nil is valid.
@@ -103,23 +153,35 @@ func (e *QueueEntry) Validate() error {
 	if e == nil {
 		return nil
 	}
-	if err := errors.Join(ValidateQueueName(e.Queue), ValidateKey(e.Key)); err != nil || e.Limits == nil {
+	if err := errors.Join(ValidateQueueName(e.Queue), ValidateKey(e.Key), ValidateQueuePriority(e.Priority)); err != nil || e.Limits == nil {
 		return err
 	}
 	return e.Limits.Validate()
 }
 
 func (e *QueueEntry) fields(c *pack.Codec) {
-	c.Array(3)
+	c.Array(pack.Count(3, e.Priority != 0), 3, 4)
 	pack.Text(c, &e.Queue)
 	pack.Text(c, &e.Key)
 	pointer(c, &e.Limits)
+	pack.Number(c, &e.Priority)
 }
 
 func (e *QueueEntry) describe(l *line) {
 	if e != nil {
 		l.quoted("queue", e.Queue).quoted("key", e.Key)
 	}
+	if e != nil && e.Priority != 0 {
+		l.word(fmt.Sprint("priority=", e.Priority))
+	}
+}
+
+// ValidateQueuePriority reports why a number cannot be the priority of a run.
+func ValidateQueuePriority(priority int) error {
+	if priority < MinQueuePriority || priority > MaxQueuePriority {
+		return fmt.Errorf("the priority of a run must be a whole number from %d to %d", MinQueuePriority, MaxQueuePriority)
+	}
+	return nil
 }
 
 // MaxQueueNameBytes bounds the names of queues and of limiters.

@@ -40,6 +40,7 @@ type QueuedRun struct {
 	Instance InstanceID `json:"instanceId"`
 	Key      string     `json:"key"`
 	Since    time.Time  `json:"since"`
+	Priority int        `json:"priority,omitempty" msgpack:",omitempty"`
 	// Returning is set if it has given its place up, and waits to get one back.
 	Returning bool `json:"returning,omitempty"`
 	// Evicted is set if it was asked to end, for a newer run.
@@ -68,7 +69,8 @@ type QueueDetail struct {
 	KeyStates []QueueKeyState `json:"keyStates"`
 	ByBacklog bool            `json:"byBacklog,omitempty" msgpack:"-"`
 	Next      string          `json:"next,omitempty"`
-	// Holders and Waiters are the first runs of the key, if the query names one. Waiters are in their order.
+	// Holders and Waiters are the first runs of the key, if the query names one. Waiters are in their order, the highest
+	// priority first.
 	Holders []QueuedRun `json:"holders,omitempty"`
 	Waiters []QueuedRun `json:"waiters,omitempty"`
 	// Declarers does not reach clients.
@@ -105,9 +107,10 @@ type QueueDeclaration struct {
 
 // QueuePosition says why a run has no place yet.
 type QueuePosition struct {
-	Key string `json:"key"`
-	// Number is its position among the waiting runs of its key, from 1. 0: the queue has not learned of it yet, has
-	// granted its place just now, or did not answer. With AtLeast, counting stopped there.
+	Key      string `json:"key"`
+	Priority int    `json:"priority,omitempty" msgpack:",omitempty"`
+	// Number is its position among the waiting runs of its key, from 1. All with a higher priority count as ahead. 0: the
+	// queue has not learned of it yet, has granted its place just now, or did not answer. With AtLeast, counting stopped there.
 	Number  int64 `json:"number,omitempty"`
 	AtLeast bool  `json:"atLeast,omitempty"`
 	// Limit is the one that is reached, and Holders are the first of the runs that have those places.
@@ -124,6 +127,10 @@ const (
 	QueueUndeclared CauseState = "undeclared"   // neither code nor an operator has given the queue limits
 	QueueRunEnding  CauseState = "run-ending"   // the holders have ended, but their activities may still run
 )
+
+// PlaceFreed is the state of a run that has given its place up, because it only waits. The kind is [WaitsForEvent] or
+// [WaitsForUpdate].
+const PlaceFreed CauseState = "place-freed"
 
 // QueueGrace is how long a run that has ended keeps its place at most for an activity that was given up.
 const QueueGrace = 30 * time.Second

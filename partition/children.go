@@ -121,7 +121,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		ReplacesEnded: (b.ReplacesEnded || r.Worker != nil) && child.Instance != a.ID,
 	}
 	if q := started.Queue; q != nil && fx.resumed { // its limits may be out of date
-		started.Queue = &history.QueueEntry{Queue: q.Queue, Key: q.Key}
+		started.Queue = q.WithoutLimits()
 	}
 	if b.Timeout > 0 {
 		started.Deadline = r.Updated.Add(b.Timeout)

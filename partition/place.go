@@ -62,11 +62,18 @@ type Place struct {
 	away bool
 	// Displaced is set if the queue has canceled the run.
 	Displaced bool
+
+	// Frees is set if the last grant said that the queue has [history.QueueLimits].FreeWhileWaiting.
+	Frees bool
+	// Idle is set while the run has given its place up because it only waits. Its code knows nothing of that.
+	Idle bool
 }
 
 func placeFields(c *pack.Codec, v **Place) {
 	n := 11
-	if p := *v; p != nil && (p.Age != 0 || p.away || p.Displaced) {
+	if p := *v; p != nil && (p.Entry.Priority != 0 || p.Frees || p.Idle) {
+		n = 17
+	} else if p != nil && (p.Age != 0 || p.away || p.Displaced) {
 		n = 14
 	}
 	rows.NestedField(c, *v != nil, n, func() {
@@ -85,12 +92,21 @@ func placeFields(c *pack.Codec, v **Place) {
 		pack.Number(c, &p.Age)
 		c.Bool(&p.away)
 		c.Bool(&p.Displaced)
-	}, 11, 14)
+		pack.Number(c, &p.Entry.Priority)
+		c.Bool(&p.Frees)
+		c.Bool(&p.Idle)
+	}, 11, 14, 17)
 }
 
 func (p *Place) describe(l *line) {
 	if p != nil {
 		l.add("queue=%q key=%q place=%s", p.Entry.Queue, p.Entry.Key, p.State)
+		if p.Entry.Priority != 0 {
+			l.add("priority=%d", p.Entry.Priority)
+		}
+		if p.Idle {
+			l.add("idle")
+		}
 	}
 }
 
@@ -102,13 +118,13 @@ func (p *Place) Has(t history.Ticket) bool {
 	return p != nil && (p.State != PlaceNone || p.away) && p.Ticket == t
 }
 
-// Queue returns the queue and the key without the limits, or nil. The limits of a start are out of date later, and
+// Queue returns the entry without the limits, or nil. The limits of a start are out of date later, and
 // must not replace those of newer starts.
 func (p *Place) Queue() *history.QueueEntry {
 	if p == nil {
 		return nil
 	}
-	return &history.QueueEntry{Queue: p.Entry.Queue, Key: p.Entry.Key}
+	return p.Entry.WithoutLimits()
 }
 
 // HasPlace reports whether a queue has admitted the instance.

@@ -289,7 +289,9 @@ type QueueEntry struct {
 	Limits *QueueEntry_Limits `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
 	// prepared is when the code has made a start that is sent later, in nanoseconds since 1970.
 	// Its limits replace none that were declared since.
-	Prepared      int64 `protobuf:"varint,4,opt,name=prepared,proto3" json:"prepared,omitempty"`
+	Prepared int64 `protobuf:"varint,4,opt,name=prepared,proto3" json:"prepared,omitempty"`
+	// priority is from -100 to 100. A higher one gets its place first.
+	Priority      int64 `protobuf:"zigzag64,5,opt,name=priority,proto3" json:"priority,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +350,13 @@ func (x *QueueEntry) GetLimits() *QueueEntry_Limits {
 func (x *QueueEntry) GetPrepared() int64 {
 	if x != nil {
 		return x.Prepared
+	}
+	return 0
+}
+
+func (x *QueueEntry) GetPriority() int64 {
+	if x != nil {
+		return x.Priority
 	}
 	return 0
 }
@@ -579,9 +588,10 @@ type OrchestrationState struct {
 	CompletedTimestamp      *timestamppb.Timestamp  `protobuf:"bytes,13,opt,name=completed_timestamp,json=completedTimestamp,proto3" json:"completed_timestamp,omitempty"`
 	ParentInstanceId        *wrapperspb.StringValue `protobuf:"bytes,14,opt,name=parent_instance_id,json=parentInstanceId,proto3" json:"parent_instance_id,omitempty"`
 	Tags                    map[string]string       `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Reprise only: the queue of the run, and its key there.
+	// Reprise only: the queue of the run, and its key and priority there.
 	Queue         string `protobuf:"bytes,50001,opt,name=queue,proto3" json:"queue,omitempty"`
 	QueueKey      string `protobuf:"bytes,50002,opt,name=queue_key,json=queueKey,proto3" json:"queue_key,omitempty"`
+	QueuePriority int64  `protobuf:"zigzag64,50003,opt,name=queue_priority,json=queuePriority,proto3" json:"queue_priority,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -735,6 +745,13 @@ func (x *OrchestrationState) GetQueueKey() string {
 	return ""
 }
 
+func (x *OrchestrationState) GetQueuePriority() int64 {
+	if x != nil {
+		return x.QueuePriority
+	}
+	return 0
+}
+
 // Limits say how many runs the queue admits. 0: no limit.
 type QueueEntry_Limits struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -743,9 +760,11 @@ type QueueEntry_Limits struct {
 	MaxWaiting int64                  `protobuf:"varint,3,opt,name=max_waiting,json=maxWaiting,proto3" json:"max_waiting,omitempty"`
 	// when_full is 0 to wait, 1 to refuse the run, and 2 to cancel the oldest run of the key.
 	// 3 also cancels a run that has given its place up.
-	WhenFull      uint32 `protobuf:"varint,4,opt,name=when_full,json=whenFull,proto3" json:"when_full,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WhenFull uint32 `protobuf:"varint,4,opt,name=when_full,json=whenFull,proto3" json:"when_full,omitempty"`
+	// free_while_waiting takes the place from a run that only waits for an event or an update.
+	FreeWhileWaiting bool `protobuf:"varint,5,opt,name=free_while_waiting,json=freeWhileWaiting,proto3" json:"free_while_waiting,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *QueueEntry_Limits) Reset() {
@@ -806,6 +825,13 @@ func (x *QueueEntry_Limits) GetWhenFull() uint32 {
 	return 0
 }
 
+func (x *QueueEntry_Limits) GetFreeWhileWaiting() bool {
+	if x != nil {
+		return x.FreeWhileWaiting
+	}
+	return false
+}
+
 var File_reprise_durabletask_v1_common_proto protoreflect.FileDescriptor
 
 const file_reprise_durabletask_v1_common_proto_rawDesc = "" +
@@ -833,19 +859,21 @@ const file_reprise_durabletask_v1_common_proto_rawDesc = "" +
 	"\bactivity\x18Ն\x03 \x01(\v2&.reprise.durabletask.v1.FailedActivityR\bactivity\x1aU\n" +
 	"\x0fPropertiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.google.protobuf.ValueR\x05value:\x028\x01\"\x8b\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.google.protobuf.ValueR\x05value:\x028\x01\"\xd6\x02\n" +
 	"\n" +
 	"QueueEntry\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12A\n" +
 	"\x06limits\x18\x03 \x01(\v2).reprise.durabletask.v1.QueueEntry.LimitsR\x06limits\x12\x1a\n" +
-	"\bprepared\x18\x04 \x01(\x03R\bprepared\x1av\n" +
+	"\bprepared\x18\x04 \x01(\x03R\bprepared\x12\x1a\n" +
+	"\bpriority\x18\x05 \x01(\x12R\bpriority\x1a\xa4\x01\n" +
 	"\x06Limits\x12\x17\n" +
 	"\aper_key\x18\x01 \x01(\x03R\x06perKey\x12\x15\n" +
 	"\x06in_all\x18\x02 \x01(\x03R\x05inAll\x12\x1f\n" +
 	"\vmax_waiting\x18\x03 \x01(\x03R\n" +
 	"maxWaiting\x12\x1b\n" +
-	"\twhen_full\x18\x04 \x01(\rR\bwhenFull\"z\n" +
+	"\twhen_full\x18\x04 \x01(\rR\bwhenFull\x12,\n" +
+	"\x12free_while_waiting\x18\x05 \x01(\bR\x10freeWhileWaiting\"z\n" +
 	"\x0eFailedActivity\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x17\n" +
@@ -862,7 +890,7 @@ const file_reprise_durabletask_v1_common_proto_rawDesc = "" +
 	"\ftrace_parent\x18\x01 \x01(\tR\vtraceParent\x12\x17\n" +
 	"\aspan_id\x18\x02 \x01(\tR\x06spanId\x12=\n" +
 	"\vtrace_state\x18\x03 \x01(\v2\x1c.google.protobuf.StringValueR\n" +
-	"traceState\"\xe7\b\n" +
+	"traceState\"\x90\t\n" +
 	"\x12OrchestrationState\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
@@ -882,7 +910,8 @@ const file_reprise_durabletask_v1_common_proto_rawDesc = "" +
 	"\x12parent_instance_id\x18\x0e \x01(\v2\x1c.google.protobuf.StringValueR\x10parentInstanceId\x12H\n" +
 	"\x04tags\x18\x0f \x03(\v24.reprise.durabletask.v1.OrchestrationState.TagsEntryR\x04tags\x12\x16\n" +
 	"\x05queue\x18ц\x03 \x01(\tR\x05queue\x12\x1d\n" +
-	"\tqueue_key\x18҆\x03 \x01(\tR\bqueueKey\x1a7\n" +
+	"\tqueue_key\x18҆\x03 \x01(\tR\bqueueKey\x12'\n" +
+	"\x0equeue_priority\x18ӆ\x03 \x01(\x12R\rqueuePriority\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*\xb5\x02\n" +

@@ -82,10 +82,12 @@ type QueueLimits struct {
 	PerKey int64                  `protobuf:"varint,1,opt,name=per_key,json=perKey,proto3" json:"per_key,omitempty"`
 	InAll  int64                  `protobuf:"varint,2,opt,name=in_all,json=inAll,proto3" json:"in_all,omitempty"`
 	// max_waiting is how many runs of one key may wait. Further ones are not started.
-	MaxWaiting    int64                `protobuf:"varint,3,opt,name=max_waiting,json=maxWaiting,proto3" json:"max_waiting,omitempty"`
-	WhenFull      QueueLimits_WhenFull `protobuf:"varint,4,opt,name=when_full,json=whenFull,proto3,enum=reprise.v1.QueueLimits_WhenFull" json:"when_full,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MaxWaiting int64                `protobuf:"varint,3,opt,name=max_waiting,json=maxWaiting,proto3" json:"max_waiting,omitempty"`
+	WhenFull   QueueLimits_WhenFull `protobuf:"varint,4,opt,name=when_full,json=whenFull,proto3,enum=reprise.v1.QueueLimits_WhenFull" json:"when_full,omitempty"`
+	// free_while_waiting takes the place from a run that only waits for an event or an update.
+	FreeWhileWaiting bool `protobuf:"varint,5,opt,name=free_while_waiting,json=freeWhileWaiting,proto3" json:"free_while_waiting,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *QueueLimits) Reset() {
@@ -146,6 +148,13 @@ func (x *QueueLimits) GetWhenFull() QueueLimits_WhenFull {
 	return QueueLimits_WHEN_FULL_WAIT
 }
 
+func (x *QueueLimits) GetFreeWhileWaiting() bool {
+	if x != nil {
+		return x.FreeWhileWaiting
+	}
+	return false
+}
+
 // QueuePosition says why a run has no place yet.
 type QueuePosition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -155,8 +164,10 @@ type QueuePosition struct {
 	Number  int64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	AtLeast bool  `protobuf:"varint,3,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	// limit is the one that is reached, and holders are the first of the runs that have those places.
-	Limit         int64    `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
-	Holders       []string `protobuf:"bytes,5,rep,name=holders,proto3" json:"holders,omitempty"`
+	Limit   int64    `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	Holders []string `protobuf:"bytes,5,rep,name=holders,proto3" json:"holders,omitempty"`
+	// priority is that of the run. All runs with a higher one count as ahead.
+	Priority      int64 `protobuf:"zigzag64,6,opt,name=priority,proto3" json:"priority,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -224,6 +235,13 @@ func (x *QueuePosition) GetHolders() []string {
 		return x.Holders
 	}
 	return nil
+}
+
+func (x *QueuePosition) GetPriority() int64 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
 }
 
 type DeclareQueueRequest struct {
@@ -319,24 +337,26 @@ var File_reprise_v1_queues_proto protoreflect.FileDescriptor
 const file_reprise_v1_queues_proto_rawDesc = "" +
 	"\n" +
 	"\x17reprise/v1/queues.proto\x12\n" +
-	"reprise.v1\"\x94\x02\n" +
+	"reprise.v1\"\xc2\x02\n" +
 	"\vQueueLimits\x12\x17\n" +
 	"\aper_key\x18\x01 \x01(\x03R\x06perKey\x12\x15\n" +
 	"\x06in_all\x18\x02 \x01(\x03R\x05inAll\x12\x1f\n" +
 	"\vmax_waiting\x18\x03 \x01(\x03R\n" +
 	"maxWaiting\x12=\n" +
-	"\twhen_full\x18\x04 \x01(\x0e2 .reprise.v1.QueueLimits.WhenFullR\bwhenFull\"u\n" +
+	"\twhen_full\x18\x04 \x01(\x0e2 .reprise.v1.QueueLimits.WhenFullR\bwhenFull\x12,\n" +
+	"\x12free_while_waiting\x18\x05 \x01(\bR\x10freeWhileWaiting\"u\n" +
 	"\bWhenFull\x12\x12\n" +
 	"\x0eWHEN_FULL_WAIT\x10\x00\x12\x14\n" +
 	"\x10WHEN_FULL_REFUSE\x10\x01\x12\x1b\n" +
 	"\x17WHEN_FULL_CANCEL_OLDEST\x10\x02\x12\"\n" +
-	"\x1eWHEN_FULL_CANCEL_WITHOUT_PLACE\x10\x03\"\x84\x01\n" +
+	"\x1eWHEN_FULL_CANCEL_WITHOUT_PLACE\x10\x03\"\xa0\x01\n" +
 	"\rQueuePosition\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x03R\x06number\x12\x19\n" +
 	"\bat_least\x18\x03 \x01(\bR\aatLeast\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12\x18\n" +
-	"\aholders\x18\x05 \x03(\tR\aholders\"\\\n" +
+	"\aholders\x18\x05 \x03(\tR\aholders\x12\x1a\n" +
+	"\bpriority\x18\x06 \x01(\x12R\bpriority\"\\\n" +
 	"\x13DeclareQueueRequest\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12/\n" +
 	"\x06limits\x18\x02 \x01(\v2\x17.reprise.v1.QueueLimitsR\x06limits\"\x16\n" +

@@ -51,7 +51,7 @@ func stateToWire(in api.Instance, payloads bool) *durabletask.OrchestrationState
 		m.ParentInstanceId = wire.FromText(string(in.Parent.Instance))
 	}
 	if in.Queue != nil {
-		m.Queue, m.QueueKey = in.Queue.Queue, in.Queue.Key
+		m.Queue, m.QueueKey, m.QueuePriority = in.Queue.Queue, in.Queue.Key, int64(in.Queue.Priority)
 	}
 	if payloads {
 		m.Input = wire.FromPayload(in.Input)

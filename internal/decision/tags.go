@@ -31,13 +31,13 @@ func CheckInstanceTags(tags map[string]string) error {
 	for name := range tags {
 		const prefix = "reprise."
 		if len(name) >= len(prefix) && strings.EqualFold(name[:len(prefix)], prefix) &&
-			name != history.QueueTag && name != history.QueueKeyTag && name != schedule.TimeTag && !IsSagaTag(name) {
+			name != history.QueueTag && name != history.QueueKeyTag && name != history.QueuePriorityTag && name != schedule.TimeTag && !IsSagaTag(name) {
 			unknown = append(unknown, name)
 		}
 	}
 	if len(unknown) == 0 {
 		return nil
 	}
-	return fmt.Errorf("tag %.64q is unknown for an orchestration, which takes %s and %s; give a tag of your own another prefix",
-		slices.Min(unknown), history.QueueTag, history.QueueKeyTag)
+	return fmt.Errorf("tag %.64q is unknown for an orchestration, which takes %s, %s and %s; give a tag of your own another prefix",
+		slices.Min(unknown), history.QueueTag, history.QueueKeyTag, history.QueuePriorityTag)
 }

@@ -10,9 +10,11 @@ func FromQueueEntry(e *history.QueueEntry) *durabletask.QueueEntry {
 	if e == nil {
 		return nil
 	}
-	m := &durabletask.QueueEntry{Queue: e.Queue, Key: e.Key}
+	m := &durabletask.QueueEntry{Queue: e.Queue, Key: e.Key, Priority: int64(e.Priority)}
 	if l := e.Limits; l != nil {
-		m.Limits = &durabletask.QueueEntry_Limits{PerKey: int64(l.PerKey), InAll: int64(l.InAll), MaxWaiting: int64(l.MaxWaiting), WhenFull: uint32(l.WhenFull)}
+		m.Limits = &durabletask.QueueEntry_Limits{
+			PerKey: int64(l.PerKey), InAll: int64(l.InAll), MaxWaiting: int64(l.MaxWaiting), WhenFull: uint32(l.WhenFull), FreeWhileWaiting: l.FreeWhileWaiting,
+		}
 	}
 	return m
 }
@@ -22,10 +24,11 @@ func QueueEntry(m *durabletask.QueueEntry) *history.QueueEntry {
 	if m == nil {
 		return nil
 	}
-	e := &history.QueueEntry{Queue: m.GetQueue(), Key: m.GetKey()}
+	e := &history.QueueEntry{Queue: m.GetQueue(), Key: m.GetKey(), Priority: int(m.GetPriority())}
 	if l := m.GetLimits(); l != nil {
 		e.Limits = &history.QueueLimits{
 			PerKey: int(l.GetPerKey()), InAll: int(l.GetInAll()), MaxWaiting: int(l.GetMaxWaiting()), WhenFull: history.WhenFull(min(l.GetWhenFull(), 255)),
+			FreeWhileWaiting: l.GetFreeWhileWaiting(),
 		}
 	}
 	return e

@@ -188,8 +188,8 @@ func (o *queueOwner) surplus(k *queueKeyRow, more int) (beyond []*ticketRow, old
 		return nil, nil, nil
 	}
 	var all []*ticketRow
-	for _, stands := range []queueStanding{standsHolding, standsReturning, standsNew, standsAway} {
-		line := &k.lines[stands]
+	for _, stands := range k.linesWith(standsAway) {
+		line := k.line(stands)
 		first, err := o.ticketsIn(k, stands, line.spared, 2*evictionsPerAsk+min(limit, more))
 		if err != nil {
 			return nil, nil, err
@@ -223,14 +223,17 @@ func (o *queueOwner) surplus(k *queueKeyRow, more int) (beyond []*ticketRow, old
 // limits. What is beyond [evictionsPerAsk] is left to the next starts.
 //
 // A run that has come back behind a newer start that was not confirmed yet is refused: it would run after that one.
+// So it could if the two have different priorities.
 func (o *queueOwner) makeRoom(k *queueKeyRow, start *ticketRow) error {
 	beyond, oldest, err := o.surplus(k, comparedRuns)
 	// If no new run waits, the surplus has returned from WithoutPlace since the start got its place. Such runs are
 	// evicted only if the queue counts them while they are away.
-	if k.lines[standsNew].count > 0 || o.declared.CountsAway() {
+	if k.unbegun() > 0 || o.declared.CountsAway() {
 		for _, t := range beyond {
-			isAhead := func(newer *ticketRow) bool { return t.age < newer.age && newer.age < t.asked }
-			if t.again && t.stands == standsNew && (isAhead(start) || slices.ContainsFunc(beyond, isAhead)) {
+			isAhead := func(newer *ticketRow) bool {
+				return t.age < newer.age && (newer.age < t.asked || newer.priority != t.priority)
+			}
+			if t.again && t.stands.isNew() && (isAhead(start) || slices.ContainsFunc(beyond, isAhead)) {
 				o.forget(k, t)
 				o.refuseDisplaced(k, t)
 			} else {
@@ -264,7 +267,7 @@ func (o *queueOwner) raiseFloor(key string, age history.QueueAge) error {
 
 // evict has a run canceled. It stays where it is until its release: it may need its place to end.
 func (o *queueOwner) evict(k *queueKeyRow, t *ticketRow) {
-	if line := &k.lines[t.stands]; t.position == max(line.first, line.spared) {
+	if line := k.line(t.stands); t.position == max(line.first, line.spared) {
 		line.spared = t.position + 1
 	}
 	if t.evicted = true; t.unconfirmed {

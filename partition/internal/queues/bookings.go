@@ -26,10 +26,11 @@ type bookingRow struct {
 	mustWait bool
 	again    bool
 	age      history.QueueAge // only with again; otherwise it is that of the booking
+	priority int
 }
 
 func (b *bookingRow) fieldCount() int {
-	return pack.Count(1, b.via != "", b.mustWait, b.again, b.again)
+	return pack.Count(1, b.via != "", b.mustWait, b.again, b.again, b.priority != 0)
 }
 
 func (b *bookingRow) fields(c *pack.Codec) {
@@ -38,6 +39,7 @@ func (b *bookingRow) fields(c *pack.Codec) {
 	c.Bool(&b.mustWait)
 	c.Bool(&b.again)
 	pack.Number(c, &b.age)
+	pack.Number(c, &b.priority)
 }
 
 func (k queueKeys) bookingKey(key string, at history.QueueAge, t ticketName) []byte {
@@ -67,7 +69,7 @@ func (o *queueOwner) book(k *queueKeyRow, t *ticketRow, at history.QueueAge) err
 	if newer, err := o.reader.Get(key); newer != nil || err != nil {
 		return err
 	}
-	o.store.Set(key, encodeQueueRecord(&bookingRow{t.number, t.via, t.mustWait, t.again, t.age}))
+	o.store.Set(key, encodeQueueRecord(&bookingRow{t.number, t.via, t.mustWait, t.again, t.age, t.priority}))
 	o.booked++
 	k.bookedFrom = min(k.bookedFrom, at)
 	return nil
@@ -115,7 +117,7 @@ func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) (bool, 
 		if err == nil {
 			err = decodeQueueRecord(value, &b)
 		}
-		t := &ticketRow{ticketName: n.ticket, number: b.number, via: b.via, mustWait: b.mustWait, again: b.again, age: history.QueueAge(n.number)}
+		t := &ticketRow{ticketName: n.ticket, number: b.number, via: b.via, mustWait: b.mustWait, again: b.again, age: history.QueueAge(n.number), priority: b.priority}
 		if b.again {
 			t.asked, t.age = t.age, b.age
 		}
@@ -143,10 +145,10 @@ func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) (bool, 
 // overtakeLater moves a waiting run before those that count as later: the owner has learned of it after its start time.
 // It passes a page of numbers, and goes on by an echo to itself.
 func (o *queueOwner) overtakeLater(k *queueKeyRow, t *ticketRow) error {
-	line, prefix := &k.lines[standsNew], o.orderPrefix(standsNew, k.name)
+	line, prefix := k.line(t.stands), o.orderPrefix(t.stands, k.name)
 	front := min(max(line.first, line.spared), t.position)
 	from := t.position - min(t.position-front, Page)
-	page, err := o.ticketsIn(k, standsNew, from, int(t.position-from))
+	page, err := o.ticketsIn(k, t.stands, from, int(t.position-from))
 	if err != nil {
 		return err
 	}

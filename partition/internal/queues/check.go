@@ -53,7 +53,7 @@ func Check(r rows.Reader, partition uint32, graces int, bad func(format string, 
 func rowsOfQueue(q *queueRow) map[rows.Table]int64 {
 	runs := q.holding + q.waiting + q.aside
 	return map[rows.Table]int64{
-		rows.TableQueueKeys: q.keys, rows.TableTickets: runs, rows.TableQueueOrder: runs, rows.TableQueueTurns: q.turns[standsReturning].count + q.turns[standsNew].count,
+		rows.TableQueueKeys: q.keys, rows.TableTickets: runs, rows.TableQueueOrder: runs, rows.TableQueueTurns: q.turnCount(),
 		rows.TableQueueBookings: q.booked,
 	}
 }
@@ -67,11 +67,12 @@ func (c *checker) checkQueue(q *storedQueue, counted map[rows.Table]int64) error
 		return err
 	}
 	var holding, waiting int64
-	var turns [len(waitingStandings)]int64
+	turns, turnCount := make(map[queueStanding]int64), int64(0)
 	for _, k := range keys {
 		holding, waiting = holding+k.holding(), waiting+k.waiting()
 		if k.hasTurn {
 			turns[k.turnIn]++
+			turnCount++
 		}
 		if err := c.checkTurnOf(q, k); err != nil {
 			return err
@@ -80,8 +81,13 @@ func (c *checker) checkQueue(q *storedQueue, counted map[rows.Table]int64) error
 			return err
 		}
 	}
-	if holding != q.holding || waiting != q.waiting || int64(len(keys)) != q.keys || turns != [...]int64{q.turns[0].count, q.turns[1].count} {
-		c.bad("queue %s has holding=%d waiting=%d keys=%d turns=%d, its row says %s", q.addr, holding, waiting, len(keys), turns, q.describe())
+	for _, stands := range append(q.priorities.occupied(q.turns[:]), standsReturning) {
+		if n := q.turnLine(stands).count; n != turns[stands] {
+			c.bad("queue %s has %d turns %s, and counts %d", q.addr, turns[stands], stands, n)
+		}
+	}
+	if holding != q.holding || waiting != q.waiting || int64(len(keys)) != q.keys || turnCount != q.turnCount() {
+		c.bad("queue %s has holding=%d waiting=%d keys=%d turns=%d, its row says %s", q.addr, holding, waiting, len(keys), turnCount, q.describe())
 	}
 	return nil
 }
@@ -97,7 +103,7 @@ func (c *checker) checkTurnOf(q *storedQueue, k *queueKeyRow) error {
 	}
 	var turn turnRow
 	found, err := readQueueRecord(q.reader, lineKey(q.turnPrefix(k.turnIn), k.turn), &turn)
-	if line := q.turns[k.turnIn]; !found || turn.key != k.name || k.turn < line.first || k.turn >= line.next || k.turnIn != stands || k.waiting() == 0 {
+	if line := q.turnLine(k.turnIn); !found || turn.key != k.name || k.turn < line.first || k.turn >= line.next || k.turnIn != stands || k.waiting() == 0 {
 		c.bad("key %q of queue %s has a wrong turn: %s", k.name, q.addr, k.describe())
 	}
 	return err
@@ -106,8 +112,8 @@ func (c *checker) checkTurnOf(q *storedQueue, k *queueKeyRow) error {
 // checkRunsOf verifies that the lines of a key and its tickets agree.
 func (c *checker) checkRunsOf(q *storedQueue, k *queueKeyRow) error {
 	var evicted, ending, unconfirmed, referred int64
-	for i, line := range k.lines {
-		stands, count := queueStanding(i), int64(0)
+	for _, stands := range k.linesWith(standsAway, standsUndecided) {
+		line, count := k.line(stands), int64(0)
 		for number := line.first; ; number++ {
 			var value []byte
 			var err error
@@ -121,7 +127,7 @@ func (c *checker) checkRunsOf(q *storedQueue, k *queueKeyRow) error {
 			if err != nil {
 				return err
 			}
-			if t.stands != stands || t.position != number || number < line.spared && !t.evicted {
+			if t.stands != stands || t.position != number || number < line.spared && !t.evicted || stands.isNew() && stands != waitsWith(t.priority) {
 				c.bad("%s stands %s #%d in queue %s, its ticket says %s", t.instance, stands, number, q.addr, t.describe())
 			}
 			if count++; t.evicted {

@@ -9,6 +9,9 @@ import (
 )
 
 func (s queueStanding) String() string {
+	if s >= standings && s.isNew() {
+		return fmt.Sprintf("waiting(%d)", s.priority())
+	}
 	if s >= standings {
 		return fmt.Sprintf("standing-%d", byte(s))
 	}
@@ -104,13 +107,16 @@ func (q *queueRow) describe() string {
 	if l := q.declared; l != nil {
 		text += fmt.Sprintf(" per-key=%d in-all=%d max-waiting=%d when-full=%v", l.PerKey, l.InAll, l.MaxWaiting, l.WhenFull)
 	}
+	if q.declared.Frees() {
+		text += " free-while-waiting"
+	}
 	if d := q.declarers; d.Counts != "" {
 		text += fmt.Sprintf(" release=%q of %q", d.Counts, d.Heard)
 	}
 	if q.reviews > 0 {
 		text += fmt.Sprintf(" reviews=%d from=%q", q.reviews, q.reviewFrom)
 	}
-	return text + describeQueueSettings(q.set)
+	return text + q.priorities.describe() + describeQueueSettings(q.set)
 }
 
 func (k *queueKeyRow) describe() string {
@@ -126,7 +132,7 @@ func (k *queueKeyRow) describe() string {
 	if k.hasTurn {
 		text += fmt.Sprintf(" turn=%s#%d", k.turnIn, k.turn)
 	}
-	return text + describeQueueSettings(k.set)
+	return text + k.priorities.describe() + describeQueueSettings(k.set)
 }
 
 func describeQueueSettings(s history.QueueSettings) (text string) {
@@ -143,6 +149,9 @@ func describeQueueSettings(s history.QueueSettings) (text string) {
 
 func (t *ticketRow) describe() string {
 	text := fmt.Sprintf("number=%d %s #%d since=%s", t.number, t.stands, t.position, rows.ClockText(t.since))
+	if t.priority != 0 {
+		text += fmt.Sprintf(" priority=%d", t.priority)
+	}
 	if t.evicted {
 		text += " evicted"
 	}

@@ -5,6 +5,7 @@
 // refusals and evictions that follow as [Effects]. Each run has a ticket in one line of its key, and the keys take turns.
 // A step touches a bounded number of rows. If a [Change] frees more places than one step grants, [Serve] goes on.
 //
-// Start with owner.go. rows.go has the stored form, and rules.go the limits. ages.go decides which runs newer ones displace,
-// bookings.go orders runs with a start time, and ends.go handles runs that have ended but still have a place.
+// Start with owner.go. rows.go has the stored form, and rules.go the limits. priorities.go chooses among lines.
+// ages.go decides which runs newer ones displace, bookings.go orders runs with a start time, and
+// ends.go handles runs that have ended but still have a place.
 package queues

@@ -76,14 +76,19 @@ func (o *queueOwner) probe(k *queueKeyRow) error {
 	}
 	k.round, k.covered = o.lastAge, k.lines[standsUndecided].next
 	probed := make(map[[2]uint32]bool)
-	for _, stands := range []queueStanding{standsHolding, standsReturning, standsNew, standsAway, standsUndecided} {
+	lines := k.linesWith(standsAway, standsUndecided)
+	everywhere := len(k.newLines()) > 1 && k.unbegun() > probedRuns // reading the ends of each priority would take too long
+	if everywhere {
+		lines = []queueStanding{standsHolding, standsReturning, standsNew, standsAway}
+	}
+	for _, stands := range lines {
 		if stands == standsUndecided && k.echoes > 0 { // these only make sure that the round ends
 			break
 		}
 		tickets, err := o.ticketsIn(k, stands, 0, probedRuns)
-		if line := k.lines[stands]; err == nil && line.count > probedRuns {
+		if line := k.line(stands); err == nil && (line.count > probedRuns || everywhere && stands == standsNew) {
 			var newest []*ticketRow
-			newest, err = o.ticketsIn(k, stands, line.next-probedRuns, probedRuns)
+			newest, err = o.ticketsIn(k, stands, line.next-min(line.next, probedRuns), probedRuns)
 			tickets = slices.Concat(tickets, newest, o.standIns(k))
 		}
 		if err != nil {

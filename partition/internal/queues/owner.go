@@ -58,7 +58,7 @@ func ownQueue(s rows.Store, a Address, now time.Time, step func(*queueOwner) (ch
 func Apply(partitionOf func(history.Slot) uint32, s rows.Store, a Address, from history.InstanceID, m *history.QueueMessage, now time.Time) (Effects, error) {
 	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
 		o.partitionOf = partitionOf
-		t := &ticketRow{ticketName: ticketName{from, m.Ticket.Run}, number: m.Ticket.Number, mustWait: m.Op == history.QueueAsk && !m.MayRefuse}
+		t := &ticketRow{ticketName: ticketName{from, m.Ticket.Run}, number: m.Ticket.Number, priority: m.Entry.Priority, mustWait: m.Op == history.QueueAsk && !m.MayRefuse}
 		if m.For != "" {
 			t.instance, t.via = m.For, from
 		}
@@ -244,7 +244,7 @@ func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage
 	if t.again && t.age == 0 {
 		t.age = o.lastAge
 	}
-	stands, first := standsNew, !m.Returning && !t.again
+	stands, first := waitsWith(t.priority), !m.Returning && !t.again
 	if o.admitsNow(k) {
 		stands = standsHolding
 	} else if m.Returning {
@@ -262,7 +262,7 @@ func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage
 		o.evict(k, t) // before the grant, so that its code does not go on
 	}
 	o.answerAsk(k, t, m.Tentative)
-	if first && stands == standsNew && t.age != 0 && t.age < o.lastAge {
+	if first && stands.isNew() && t.age != 0 && t.age < o.lastAge {
 		err = o.overtakeLater(k, t)
 	}
 	if err == nil && cancels && !t.unconfirmed {
@@ -371,11 +371,11 @@ func (o *queueOwner) reviewKeys() error {
 // serveTurns gives one place to each of the next keys, while the queue has room.
 func (o *queueOwner) serveTurns(most int) error {
 	for range most {
-		stands, found := o.nextTurns()
-		if !found || !o.hasRoom() {
+		if o.turnCount() == 0 || !o.hasRoom() {
 			return nil
 		}
-		value, err := o.turns[stands].front(o.reader, o.turnPrefix(stands))
+		stands, after := o.nextTurns()
+		value, err := o.turnLine(stands).front(o.reader, o.turnPrefix(stands))
 		if err != nil {
 			return err
 		}
@@ -389,6 +389,9 @@ func (o *queueOwner) serveTurns(most int) error {
 		}
 		o.endTurn(k)
 		if o.keyHasRoom(k) {
+			if o.priorities.rotation = after; stands != standsReturning {
+				stands, k.priorities.rotation = k.priorities.next(k.newLines())
+			}
 			if err := o.grantFirst(k, stands); err != nil {
 				return err
 			}
@@ -400,7 +403,7 @@ func (o *queueOwner) serveTurns(most int) error {
 
 // grantFirst gives a place to the first run in a line of a key.
 func (o *queueOwner) grantFirst(k *queueKeyRow, stands queueStanding) error {
-	value, err := k.lines[stands].front(o.reader, o.orderPrefix(stands, k.name))
+	value, err := k.line(stands).front(o.reader, o.orderPrefix(stands, k.name))
 	if err != nil {
 		return err
 	}
@@ -419,13 +422,13 @@ func (o *queueOwner) enterLine(k *queueKeyRow, t *ticketRow, stands queueStandin
 	if t.via != "" && o.partitionOf != nil {
 		k.starters |= starterBit(o.homeOf(t.via))
 	}
-	t.position = k.lines[stands].push(o.store, o.orderPrefix(stands, k.name), encodeQueueRecord(&t.ticketName))
+	t.position = k.line(stands).push(o.store, o.orderPrefix(stands, k.name), encodeQueueRecord(&t.ticketName))
 	o.countRuns(stands, 1)
 	o.writeTicket(k, t)
 }
 
 func (o *queueOwner) leaveLine(k *queueKeyRow, t *ticketRow) {
-	k.lines[t.stands].remove(o.store, o.orderPrefix(t.stands, k.name), t.position)
+	k.line(t.stands).remove(o.store, o.orderPrefix(t.stands, k.name), t.position)
 	o.countRuns(t.stands, -1)
 }
 
@@ -452,7 +455,7 @@ func (o *queueOwner) writeKey(k *queueKeyRow) {
 	}
 	if due && !k.hasTurn {
 		k.hasTurn, k.turnIn = true, stands
-		k.turn = o.turns[stands].push(o.store, o.turnPrefix(stands), encodeQueueRecord(&turnRow{k.name}))
+		k.turn = o.turnLine(stands).push(o.store, o.turnPrefix(stands), encodeQueueRecord(&turnRow{k.name}))
 	}
 	if k.undecided() == 0 { // a round ends with its last ask
 		k.lines[standsUndecided], k.round, k.echoes, k.covered = queueLine{}, 0, 0, 0
@@ -471,7 +474,7 @@ func (o *queueOwner) writeKey(k *queueKeyRow) {
 }
 
 func (o *queueOwner) endTurn(k *queueKeyRow) {
-	o.turns[k.turnIn].remove(o.store, o.turnPrefix(k.turnIn), k.turn)
+	o.turnLine(k.turnIn).remove(o.store, o.turnPrefix(k.turnIn), k.turn)
 	k.hasTurn = false
 }
 
@@ -481,6 +484,8 @@ func (o *queueOwner) tell(key string, t *ticketRow, op history.QueueOp) *history
 		Op: op, Entry: history.QueueEntry{Queue: o.addr.Name, Key: key}, Ticket: history.Ticket{Run: t.run, Number: t.number},
 		Ordered: o.lastAge != 0 || t.via != "", Age: t.age, Unconfirmed: t.unconfirmed,
 	}
+	body.Frees = op == history.QueueGrant && o.declared.Frees()
+	body.Ordered = body.Ordered || body.Frees
 	to := t.instance
 	if t.via != "" {
 		to, body.For = t.via, t.instance

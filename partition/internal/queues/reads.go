@@ -74,7 +74,7 @@ func Read(r rows.Reader, a Address, query history.QueueQuery) (d history.QueueDe
 	if d.Holders, err = q.firstRuns(k, query.Max, standsHolding); err != nil {
 		return d, err
 	}
-	d.Waiters, err = q.firstRuns(k, query.Max, waitingStandings[:]...)
+	d.Waiters, err = q.firstRuns(k, query.Max, append([]queueStanding{standsReturning}, k.newLines()...)...)
 	return d, err
 }
 
@@ -88,6 +88,7 @@ func (q *storedQueue) firstRuns(k *queueKeyRow, most int, lines ...queueStanding
 		for _, t := range tickets {
 			runs = append(runs, history.QueuedRun{
 				Instance: t.instance, Key: k.name, Since: t.since, Returning: stands == standsReturning, Evicted: t.evicted && !t.ended(), Ending: t.ended(),
+				Priority: t.priority,
 			})
 		}
 	}
@@ -116,6 +117,7 @@ func ReadPosition(r rows.Reader, a Address, key string, id history.InstanceID) (
 	if err != nil || t == nil {
 		return p, "", err
 	}
+	p.Priority = t.priority
 	if p.Number, p.AtLeast, err = q.numberOf(k, t); err != nil {
 		return p, "", err
 	}
@@ -159,7 +161,7 @@ func (q *storedQueue) waitingTicket(key string, id history.InstanceID) (found *t
 	err = rows.Scan(q.reader, from, rows.PrefixEnd(from), func(_, value []byte) (bool, error) {
 		t := &ticketRow{}
 		err := decodeQueueRecord(value, t)
-		if t.stands < standsHolding {
+		if t.stands.waits() {
 			found = t
 		}
 		return found == nil, err
@@ -167,11 +169,16 @@ func (q *storedQueue) waitingTicket(key string, id history.InstanceID) (found *t
 	return found, err
 }
 
-// numberOf returns the position of a ticket among the waiters of its key.
+// numberOf returns the position of a ticket among the waiters of its key. All higher priorities count as ahead.
 func (q *storedQueue) numberOf(k *queueKeyRow, t *ticketRow) (number int64, atLeast bool, err error) {
-	line, ahead := k.lines[t.stands], int64(0)
-	if t.stands == standsNew {
+	line, ahead := k.line(t.stands), int64(0)
+	if t.stands.isNew() {
 		number = k.lines[standsReturning].count
+		for _, stands := range k.newLines() {
+			if stands.priority() > t.stands.priority() {
+				number += k.line(stands).count
+			}
+		}
 	}
 	if line.count == int64(line.next-line.first) { // nobody has left from the middle
 		return number + int64(t.position-line.first) + 1, false, nil

@@ -71,20 +71,17 @@ func (k queueKeys) turnPrefix(s queueStanding) []byte {
 	return append(rows.Key(k.owner, rows.TableQueueTurns, 1), byte(s))
 }
 
-// queueStanding says in which line of its key a run stands. The numbers are stored.
+// queueStanding says in which line of its key a run stands. The numbers are stored. [waitsWith] has more of them.
 type queueStanding uint8
 
 const (
 	standsReturning queueStanding = 0 // waits to get a place back
-	standsNew       queueStanding = 1 // waits for its first place
+	standsNew       queueStanding = 1 // waits for its first place, with priority 0
 	standsHolding   queueStanding = 2
 	standsAway      queueStanding = 3 // has given its place up, and still counts for its key
 	standsUndecided queueStanding = 4 // waits for a round of probes, for its own ask, or behind such a run
 	standings                     = 5
 )
-
-// waitingStandings are in the order in which they are served.
-var waitingStandings = [...]queueStanding{standsReturning, standsNew}
 
 // queueLine describes rows that are numbered in the order of their arrival: the runs of a key that have one
 // standing, or the turns of keys. Rows leave it anywhere.
@@ -184,7 +181,8 @@ type queueRow struct {
 	holding, waiting, keys int64
 	// turns have the keys that can be served as far as their own limit goes. A key whose limit was lowered since
 	// may be among them.
-	turns [len(waitingStandings)]queueLine
+	turns      [standsHolding]queueLine
+	priorities priorities
 	// reviews counts the passes over all keys that are left after the limit for each key was raised. They give the
 	// keys their turns. The present pass goes on at the key reviewFrom.
 	reviews    int
@@ -200,7 +198,8 @@ type queueRow struct {
 }
 
 func (q *queueRow) fieldCount() int {
-	return pack.Count(11, q.lastAge != 0, q.declaredAt != 0, q.aside != 0, q.booked != 0, q.declarers.Counts != "", len(q.declarers.Heard) > 0)
+	return pack.Count(11, q.lastAge != 0, q.declaredAt != 0, q.aside != 0, q.booked != 0, q.declarers.Counts != "", len(q.declarers.Heard) > 0,
+		q.priorities.matters(q.turns[:]), q.declared.Frees())
 }
 
 func (q *queueRow) fields(c *pack.Codec) {
@@ -227,6 +226,18 @@ func (q *queueRow) fields(c *pack.Codec) {
 	pack.Number(c, &q.booked)
 	pack.Text(c, &q.declarers.Counts)
 	pack.Texts(c, &q.declarers.Heard)
+	q.priorities.fields(c, q.turns[:])
+	frees := q.declared.Frees()
+	if c.Bool(&frees); frees && c.R != nil {
+		rows.OrNew(&q.declared).FreeWhileWaiting = true
+	}
+}
+
+func (q *queueRow) turnLine(s queueStanding) *queueLine { return q.priorities.line(q.turns[:], s) }
+
+// turnCount counts the keys that have a turn.
+func (q *queueRow) turnCount() int64 {
+	return q.turns[standsReturning].count + q.priorities.count(q.turns[:])
 }
 
 // queueSettingsField stores a limit that is not set as -1.
@@ -272,12 +283,14 @@ type queueKeyRow struct {
 	// starters has a [starterBit] for each partition through which one of its runs has been told.
 	starters uint64
 	floors   []pendingFloor // the oldest first
+
+	priorities priorities
 }
 
 func (k *queueKeyRow) fieldCount() int {
 	probes := k.undecided() > 0
 	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.bookedFrom != 0, k.away() > 0, probes, probes, probes, probes, k.starters != 0,
-		len(k.floors) > 0)
+		len(k.floors) > 0, k.priorities.matters(k.lines[:]))
 }
 
 func (k *queueKeyRow) fields(c *pack.Codec) {
@@ -301,7 +314,8 @@ func (k *queueKeyRow) fields(c *pack.Codec) {
 	pack.Number(c, &k.covered)
 	pack.Number(c, &k.starters)
 	rows.ItemsField(c, &k.floors, (*pendingFloor).fields)
-	if c.R != nil && k.turnIn >= standsHolding {
+	k.priorities.fields(c, k.lines[:])
+	if c.R != nil && !k.turnIn.waits() {
 		c.R.Fail("a key has a turn in a line that does not exist")
 	}
 }
@@ -311,8 +325,17 @@ func (k *queueKeyRow) runs() int64      { return k.holding() + k.waiting() + k.a
 func (k *queueKeyRow) away() int64      { return k.lines[standsAway].count }
 func (k *queueKeyRow) undecided() int64 { return k.lines[standsUndecided].count }
 func (k *queueKeyRow) holding() int64   { return k.lines[standsHolding].count }
-func (k *queueKeyRow) waiting() int64 {
-	return k.lines[standsReturning].count + k.lines[standsNew].count
+func (k *queueKeyRow) waiting() int64   { return k.lines[standsReturning].count + k.unbegun() }
+func (k *queueKeyRow) unbegun() int64   { return k.priorities.count(k.lines[:]) }
+
+func (k *queueKeyRow) line(s queueStanding) *queueLine { return k.priorities.line(k.lines[:], s) }
+
+// newLines returns the lines in which runs wait for their first place, the highest priority first.
+func (k *queueKeyRow) newLines() []queueStanding { return k.priorities.occupied(k.lines[:]) }
+
+// linesWith returns the lines of the runs that have a place or wait for one, and then more.
+func (k *queueKeyRow) linesWith(more ...queueStanding) []queueStanding {
+	return slices.Concat([]queueStanding{standsHolding, standsReturning}, k.newLines(), more)
 }
 
 // turnRow is the turn of a key.
@@ -354,6 +377,7 @@ type ticketRow struct {
 	asked       history.QueueAge // when it came again
 	overtakes   bool             // it is on its way forward; see [queueOwner.overtakeLater]
 	admitted    history.QueueAge // when it got in line unconfirmed, if its key had a [pendingFloor] then
+	priority    int
 }
 
 // rank orders the runs that wait for their first place.
@@ -364,7 +388,7 @@ func (t *ticketRow) referred() bool { return t.stands == standsUndecided && t.vi
 
 func (t *ticketRow) fieldCount() int {
 	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0, t.mustWait && t.stands == standsUndecided, t.asked != 0, t.overtakes,
-		t.admitted != 0)
+		t.admitted != 0, t.priority != 0)
 }
 
 func (t *ticketRow) fields(c *pack.Codec) {
@@ -382,7 +406,8 @@ func (t *ticketRow) fields(c *pack.Codec) {
 	pack.Number(c, &t.asked)
 	c.Bool(&t.overtakes)
 	pack.Number(c, &t.admitted)
-	if c.R != nil && t.stands >= standings {
+	pack.Number(c, &t.priority)
+	if c.R != nil && t.stands >= standings && !t.stands.isNew() {
 		c.R.Fail("a ticket stands in a line that does not exist")
 	}
 }
@@ -443,7 +468,7 @@ func (q *storedQueue) ticketNamedBy(key string, value []byte) (*ticketRow, error
 
 // ticketsIn returns at most so many tickets of a line, from a number on.
 func (q *storedQueue) ticketsIn(k *queueKeyRow, stands queueStanding, from uint64, most int) (all []*ticketRow, err error) {
-	for line := &k.lines[stands]; int64(len(all)) < min(int64(most), line.count); {
+	for line := k.line(stands); int64(len(all)) < min(int64(most), line.count); {
 		number, value, err := line.seek(q.reader, q.orderPrefix(stands, k.name), from)
 		if err != nil || value == nil {
 			return all, err

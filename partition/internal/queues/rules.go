@@ -46,27 +46,28 @@ func (q *queueRow) turnDue(k *queueKeyRow) (queueStanding, bool) {
 	if k.lines[standsReturning].count > 0 {
 		return standsReturning, q.keyHasRoom(k)
 	}
-	return standsNew, k.waiting() > 0 && q.keyHasRoom(k)
+	if lines := k.newLines(); len(lines) > 0 {
+		return lines[0], q.keyHasRoom(k)
+	}
+	return standsNew, false
 }
 
-// nextTurns returns the turns that are served next, or false if no key has one.
-func (q *queueRow) nextTurns() (queueStanding, bool) {
+// nextTurns returns the turns that are served next, and the rotation after that. Some key must have a turn.
+func (q *queueRow) nextTurns() (queueStanding, rotation) {
 	if q.turns[standsReturning].count > 0 {
-		return standsReturning, true
+		return standsReturning, q.priorities.rotation
 	}
-	return standsNew, q.turns[standsNew].count > 0
+	return q.priorities.next(q.priorities.occupied(q.turns[:]))
 }
 
 // admitsNow reports whether a run that asks gets a place without taking that of one that waits.
 func (q *queueRow) admitsNow(k *queueKeyRow) bool {
-	_, othersWait := q.nextTurns()
-	return q.hasRoom() && q.keyHasRoom(k) && k.waiting() == 0 && (!othersWait || q.limits().InAll == 0)
+	return q.hasRoom() && q.keyHasRoom(k) && k.waiting() == 0 && (q.turnCount() == 0 || q.limits().InAll == 0)
 }
 
 // unfinished reports whether the queue has work that no message will cause.
 func (q *queueRow) unfinished() bool {
-	_, turns := q.nextTurns()
-	return q.reviews > 0 || turns && q.hasRoom()
+	return q.reviews > 0 || q.turnCount() > 0 && q.hasRoom()
 }
 
 // reviewIfRaised notes that keys may have room, if the limit for each key is higher than it was. A pass that is under
