@@ -258,6 +258,9 @@ func applyChild(from Sender, opts []ChildOption) childOptions {
 	if options.err == nil {
 		options.err = checkTagNames(from, options.tags)
 	}
+	if o, ok := from.(*Orchestration); ok {
+		options.tags = withTagsOfParent(options.tags, o.h.Tags().All())
+	}
 	return options
 }
 
@@ -290,7 +293,8 @@ func ChildID(id history.InstanceID) ChildOption {
 	})
 }
 
-// ChildTags sets the tags. Names and values must be UTF-8, and have at most
+// ChildTags sets tags. The orchestration also inherits the other tags of its starter, except those that begin with
+// "reprise.", and as long as all its tags together have at most 8 KiB. Names and values must be UTF-8, and have at most
 // [history.MaxTagsBytes] in total. An unknown name that begins with "reprise." fails the start.
 func ChildTags(tags map[string]string) ChildOption {
 	return childOption(func(s *childOptions) {

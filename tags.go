@@ -1,7 +1,10 @@
 package reprise
 
 import (
+	"cmp"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/decision"
@@ -11,8 +14,10 @@ import (
 // InheritTags makes the registry's orchestrations pass their tags with these names on:
 //
 //   - to activities, also local ones, which find them in [AttemptInfo].Tags;
-//   - to the orchestrations that they start, also detached ones, unless [ChildTags] has the name;
 //   - with the events that they send; see [Orchestration.MessageTags].
+//
+// The orchestrations that they start inherit tags without this option; see [ChildTags]. A tag that is named here is
+// never left out for its size: the start fails instead.
 //
 // A step gets the values that the tags have when it starts. Entities have no tags. You may add the option while
 // instances are open. An orchestration keeps its tags when it continues as new, and a schedule gives its own tags to
@@ -42,6 +47,30 @@ func (o *Orchestration) inherit(own map[string]string) (all map[string]string) {
 		return own
 	}
 	maps.Copy(all, own)
+	return all
+}
+
+// maxInheritedBytes is up to where the tags of a parent fill those of a new run. The rest is for the tags that the run
+// gets later, for example from its own code.
+const maxInheritedBytes = history.MaxTagsBytes / 2
+
+// withTagsOfParent adds those tags of the parent that own lacks and that fit. It changes neither map. Nothing compares
+// the tags of a start, so a history that began without the inherited ones replays all the same.
+func withTagsOfParent(own, parent map[string]string) map[string]string {
+	if len(parent) == 0 {
+		return own
+	}
+	all, room := make(map[string]string, len(own)+len(parent)), maxInheritedBytes-history.TagBytes(own)
+	maps.Copy(all, own)
+	size := func(name string) int { return len(name) + len(parent[name]) }
+	for _, name := range slices.SortedFunc(maps.Keys(parent), func(a, b string) int { return cmp.Or(size(a)-size(b), cmp.Compare(a, b)) }) {
+		if _, has := own[name]; !has && size(name) <= room && !strings.HasPrefix(strings.ToLower(name), "reprise.") {
+			all[name], room = parent[name], room-size(name)
+		}
+	}
+	if len(all) == len(own) {
+		return own
+	}
 	return all
 }
 

@@ -37,7 +37,8 @@ type InstanceList struct {
 // CountParams is the request of [CountInstances].
 type CountParams struct {
 	Filter history.Filter `json:"filter,omitzero"`
-	// By is status, name, cause or failure. Empty: all are in one group.
+	// By is status, name, cause, failure or tag:KEY. Empty: all are in one group. The groups of a tag are named
+	// "KEY=VALUE" and "without the tag".
 	By history.GroupBy `json:"by,omitempty"`
 }
 

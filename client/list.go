@@ -38,6 +38,12 @@ const (
 	ByFailure = history.GroupByFailure
 )
 
+// ByTag groups by the value of a tag. A group is named "key=value", or [WithoutTag].
+func ByTag(key string) GroupBy { return history.GroupByTag(key) }
+
+// WithoutTag is the group of the orchestrations that lack the tag of [ByTag].
+const WithoutTag = history.WithoutTag
+
 // ErrIncomplete: the cluster was upgraded, and not all orchestrations of the old release are in the lists
 // yet. The rest of the answer is right.
 var ErrIncomplete = api.Errorf(api.CodeUnavailable, "the cluster still lists the orchestrations of an older release; try again in some minutes")

@@ -45,7 +45,10 @@ func init() {
 		func(m *reprisev1.CountInstancesResponse) api.InstanceCounts {
 			return api.InstanceCounts{Groups: m.Groups, Incomplete: m.Incomplete}
 		})
-	onlyIf(api.CountInstances, func(p api.CountParams) bool { return filter06(p.Filter) != nil })
+	onlyIf(api.CountInstances, func(p api.CountParams) bool {
+		_, byTag := p.By.Tag()
+		return !byTag && filter06(p.Filter) != nil
+	})
 
 	inRelease06(api.Why, reprisev1.WhyService_Why_FullMethodName,
 		func(p api.AnyInstance) *reprisev1.WhyRequest { return &reprisev1.WhyRequest{InstanceId: string(p.ID)} },

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/hosts/suspects"
 	"github.com/reprise-run/reprise/cluster/internal/meters"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/layout"
 )
 
@@ -135,14 +136,18 @@ func (n *Node) expectSeries() {
 			n.metrics.Meter(g)
 		}
 	}
-	n.metrics.ExpectOrchestrators(n.hosts.GoNames.Known(history.OrchestratorWork))
-	n.metrics.ExpectOrchestrators(n.hosts.Directory.Names(history.OrchestratorWork, false))
+	ofNodes := builtin.Without(n.hosts.GoNames.Known(history.OrchestratorWork)) // most activities never run as a job
+	n.metrics.ExpectOrchestrators(ofNodes)
+	n.metrics.ExpectOrchestrators(builtin.Without(n.hosts.Directory.Names(history.OrchestratorWork, false)))
 	n.metrics.ExpectActivities(n.code.Activities())
 	n.metrics.ExpectActivities(n.hosts.Directory.Names(history.ActivityWork, true))
-	n.metrics.Hubs.Expect(history.DefaultTaskHub, history.OrchestratorWork, n.hosts.GoNames.Known(history.OrchestratorWork))
+	n.metrics.Hubs.Expect(history.DefaultTaskHub, history.OrchestratorWork, ofNodes)
 	n.metrics.Hubs.Expect(history.DefaultTaskHub, history.ActivityWork, n.code.Activities())
 	for _, kind := range []history.WorkKind{history.OrchestratorWork, history.ActivityWork} {
 		for hub, names := range n.hosts.Directory.NamesByHub(kind, kind == history.ActivityWork) {
+			if kind == history.OrchestratorWork {
+				names = builtin.Without(names)
+			}
 			n.metrics.Hubs.Expect(hub, kind, names)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/fleet"
 )
 
@@ -73,7 +74,7 @@ func bindings(nodes []client.Node, uses []history.CodeUse, bound func(client.Nod
 	all := map[key]binding{}
 	for _, n := range nodes {
 		for _, text := range bound(n) {
-			if name, version := splitVersion(text, bound(n)); !strings.HasPrefix(name, "reprise.") { // jobs and schedules
+			if name, version := splitVersion(text, bound(n)); !strings.HasPrefix(name, "reprise.") { // bulk jobs and schedules
 				k := key{name, version}
 				all[k] = binding{CodeUse: history.CodeUse{Name: name, Version: version}, Nodes: append(all[k].Nodes, n.Name)}
 			}
@@ -82,7 +83,13 @@ func bindings(nodes []client.Node, uses []history.CodeUse, bound func(client.Nod
 	shared, uncounted := map[string]bool{}, map[string]bool{}
 	for _, use := range uses {
 		k := key{use.Name, use.Version}
-		all[k] = binding{CodeUse: use, Nodes: all[k].Nodes}
+		b := binding{CodeUse: use, Nodes: all[k].Nodes}
+		for _, n := range nodes { // they do not list what Reprise binds by itself
+			if builtin.Is(use.Name) && builtin.Binds(use.Name, n.Orchestrations, n.Activities) {
+				b.Nodes = append(b.Nodes, n.Name)
+			}
+		}
+		all[k] = b
 		// Nodes list a name also if they bind only versions of it.
 		shared[use.Name] = shared[use.Name] || use.Open+use.Schedules > use.Parked && (use.Version == "" || all[k].Nodes == nil)
 		uncounted[use.Name] = uncounted[use.Name] || use.AtLeast
@@ -119,6 +126,9 @@ func withGoWorkers(rows []binding, releases []*fleet.Release, kind history.WorkK
 		delete(counts, key{b.Name, b.Version})
 	}
 	for k, workers := range counts {
+		if kind == history.OrchestratorWork && builtin.Is(k.name) { // it has a row only while runs need it
+			continue
+		}
 		use := history.CodeUse{Name: k.name, Version: k.version, Workers: workers, AtLeast: ofName[k.name].AtLeast}
 		rows = append(rows, binding{CodeUse: use, Shared: ofName[k.name].Shared})
 	}

@@ -29,6 +29,8 @@ type instances struct {
 	Statuses []statusCount
 	Total    int64
 	Counted  bool
+	// ByTag counts what fits the filter by the tag of the parameter "by-tag".
+	ByTag tagCounts
 	// Nothing is what to say if the filter fits nothing.
 	Nothing string
 	// Newer are the instances that have begun since the page was opened.
@@ -50,6 +52,7 @@ func loadInstances(ctx context.Context, v *visit) (_ any, err error) {
 	if err := l.count(ctx, v); err != nil {
 		return nil, err
 	}
+	l.ByTag = countByTag(ctx, v, l.Filter)
 	l.Filter.TopLevel = l.Filter.TopLevel || !l.Filtered // a search finds children, too
 	if err := l.readRows(ctx, v); err != nil {
 		return nil, err

@@ -31,6 +31,7 @@ func planStart(ctx context.Context, v *visit) *plan {
 	}
 	p.Consequences = []string{
 		"If no node or worker runs the name, the instance waits for one that does.",
+		"To run one activity as a job, put \"activity:\" before its name.",
 		"With an event, an open run that has the ID gets the event, and nothing is started. An event needs an ID.",
 		"To replace a run deletes its history, its failure, and the events that it has not handled. Rewind a failed run instead.",
 	}

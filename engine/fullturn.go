@@ -84,7 +84,7 @@ func (h *Handle) makeRoom(body history.Body) {
 	case next.before > 0 && next.before+next.now > maxHandedBytes:
 		x.handed.before = 0 // so that sagas can undo their steps
 		x.RefuseStart(fmt.Sprintf("the orchestrator handed over more than %d MiB between two waits; await something in between, or pass references to large data", maxHandedBytes>>20))
-	case next.overfills(x.status) && x.handed.now > 0 && x.refusal == "" && x.onOwnGoroutine():
+	case next.overfills(x.status) && x.handed.now+x.handed.sent > 0 && x.refusal == "" && x.onOwnGoroutine():
 		h.endFullTurn(stepOf(body).turnFull())
 	}
 }

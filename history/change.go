@@ -137,7 +137,7 @@ func validateFork(g *Guard) error {
 
 // Fitting returns the filter with only those statuses that the change can change. It fails if none is left,
 // or if the change is not valid. A rewind takes only failed orchestrations, unless it has a point or the filter has
-// statuses. With a filter for [WaitsForDecision], it decides for running ones.
+// statuses. With a filter for [WaitsForDecision], it decides for running ones. A tag alone selects no children.
 func (c Change) Fitting(f Filter) (Filter, error) {
 	if err := c.Validate(); err != nil {
 		return f, err
@@ -153,6 +153,9 @@ func (c Change) Fitting(f Filter) (Filter, error) {
 		return f, errors.New("name the step at which the forks begin")
 	}
 	if (c.Action == Restart || c.Action == Fork) && f.Parent == "" { // a parent repeats its children
+		f.TopLevel = true
+	}
+	if f.SelectsByTagOnly() { // children inherit tags, but only their parent knows what they expect
 		f.TopLevel = true
 	}
 	if c.NewIDs { // the old orchestration stays as it is

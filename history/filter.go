@@ -2,6 +2,7 @@ package history
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -42,6 +43,12 @@ type Filter struct {
 	// entities, other SDKs, nodes without a Program, or an attempt that is lost with its node. A local activity counts
 	// as a part of its turn.
 	Release string `json:"release,omitempty"`
+}
+
+// SelectsByTagOnly reports whether the filter has a tag, and nothing that says which children it means: a name, a parent
+// or a wait. A change of many orchestrations then leaves children to their parents.
+func (f Filter) SelectsByTagOnly() bool {
+	return len(f.Tags)+len(f.Where) > 0 && f.Name == "" && f.Parent == "" && f.WaitsFor == ""
 }
 
 // Period is a time from From on, and before To. A zero time is no bound; see [Bound].
@@ -128,13 +135,31 @@ const (
 // OtherFailures is the group of the failures that have no group of their own.
 const OtherFailures = "other failures"
 
+// GroupByTag counts orchestrations by the value of a tag. A group is named "key=value", or [WithoutTag].
+func GroupByTag(key string) GroupBy { return GroupBy("tag:" + key) }
+
+// WithoutTag is the group of the orchestrations that lack the tag of [GroupByTag].
+const WithoutTag = "without the tag"
+
+// GroupByTagLevel is the format level from which all nodes know [GroupByTag].
+const GroupByTagLevel = 8
+
+// Tag returns the key of [GroupByTag].
+func (g GroupBy) Tag() (key string, ok bool) { return strings.CutPrefix(string(g), "tag:") }
+
 // Validate reports whether there is such a group.
 func (g GroupBy) Validate() error {
+	if key, ok := g.Tag(); ok {
+		if key == "" {
+			return errors.New("the tag to group by has no name; write it as in tag:customer")
+		}
+		return ValidateTags(map[string]string{key: ""})
+	}
 	switch g {
 	case NotGrouped, GroupByStatus, GroupByName, GroupByCause, GroupByFailure:
 		return nil
 	}
-	return fmt.Errorf("orchestrations cannot be grouped by %q; use status, name, cause or failure", string(g))
+	return fmt.Errorf("orchestrations cannot be grouped by %.64q; use status, name, cause, failure or tag:KEY", string(g))
 }
 
 // ParseStatus reads the name of a status, in upper or lower case. "Cancelled" is [Canceled].

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/parse"
 )
 
@@ -35,7 +36,7 @@ func (g *GoWorker) VersionsOf(name string) (versions []string) {
 	return versions
 }
 
-// listed returns the names of a worker with their versions.
+// listed returns the names that the user has bound in a worker, with their versions.
 func (w *Worker) listed(kind WorkKind) map[string][]string {
 	if w.Go == nil {
 		return w.Filter[kind]
@@ -43,7 +44,9 @@ func (w *Worker) listed(kind WorkKind) map[string][]string {
 	all := make(map[string][]string)
 	for i := 0; w.Names != nil && i < len(w.Names[kind]); i++ {
 		name := w.Names[kind][i]
-		if all[name] = nil; kind == OrchestratorWork {
+		if kind != OrchestratorWork {
+			all[name] = nil
+		} else if !builtin.Is(name) {
 			all[name] = w.Go.VersionsOf(name)
 		}
 	}

@@ -18,8 +18,9 @@ func (q Search) Count(r Reader, by history.GroupBy, add func(group string, n int
 		}
 		q.Filter.Status = []history.Status{history.Failed}
 	}
+	_, byTag := by.Tag()
 	switch f := &q.Filter; {
-	case by == history.GroupByFailure, q.After.ID != "", !q.onlyLists():
+	case by == history.GroupByFailure, byTag, q.After.ID != "", !q.onlyLists():
 	case by != history.GroupByCause && f.WaitsFor == "":
 		return next, q.eachList(r, func(l List, n int64) error {
 			add(groupOf(by, l.Name, l.Listing.Status()), n)
@@ -102,7 +103,13 @@ func countOne(r Reader, a Address, rec *Record, by history.GroupBy, add func(str
 		add(failure.Group(), 1)
 		return err
 	}
-	add(groupOf(by, rec.Name, rec.ShownStatus()), 1)
+	if key, byTag := by.Tag(); !byTag {
+		add(groupOf(by, rec.Name, rec.ShownStatus()), 1)
+	} else if value, ok := rec.Tags[key]; ok {
+		add(key+"="+value, 1)
+	} else {
+		add(history.WithoutTag, 1)
+	}
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/schedule"
@@ -29,7 +30,8 @@ func Run(ctx context.Context, c *client.Client, registry *reprise.Registry) (rep
 	if err := registry.Err(); err != nil {
 		return replay.Report{}, err
 	}
-	report, err := replay.Check(ctx, source{c}, registry, registry.Orchestrators()...)
+	names := slices.DeleteFunc(registry.Runnable(), batches.Owns) // a batch has none of the user's code, and may be another program's
+	report, err := replay.Check(ctx, source{c}, registry, names...)
 	if err != nil {
 		return report, err
 	}
@@ -89,7 +91,7 @@ func Command(ctx context.Context, out io.Writer, addresses string, registry *rep
 	if err != nil && !errors.Is(err, ErrMismatch) {
 		return err
 	}
-	lines, bound := []string{report.String()}, registry.Orchestrators()
+	lines, bound := []string{report.String()}, registry.Runnable()
 	for _, name := range slices.Sorted(maps.Keys(open)) {
 		if !slices.Contains(bound, name) {
 			lines = append(lines, fmt.Sprintf("Not checked: %s (%d open). This program does not bind it, so another one must.", name, open[name]))

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/private"
 )
@@ -214,9 +215,12 @@ func (w *watchdog) unboundCode(name, version string) string {
 		}
 		return fmt.Sprintf("entity %q", entity)
 	}
+	activity, isJob := builtin.ActivityOf(name)
 	switch _, err := w.n.registry.OrchestratorOf(name, version); {
 	case err == nil, version == "" && w.n.registry.DefaultVersionOf(name) != "":
 		return ""
+	case isJob:
+		return fmt.Sprintf("activity %q", activity)
 	case version != "":
 		return fmt.Sprintf("orchestrator %q in version %q", name, version)
 	}

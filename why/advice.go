@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -234,8 +235,12 @@ func (a advisor) onCode(c history.Cause) []Advice {
 	case c.Withheld():
 		return []Advice{{"Wait for the check, or deploy a program that passes preflight, such as the old one. See what holds the nodes back", showCluster()}}
 	case c.Name != "": // it is unbound
+		worker := fmt.Sprintf("a worker that has the code of %s", history.WorkOf("", c.Name, c.Version))
+		if activity, isJob := builtin.ActivityOf(c.Name); isJob {
+			worker = fmt.Sprintf("a Go worker that binds activity %q by its name", activity)
+		}
 		return []Advice{
-			a.seeWorkers(fmt.Sprintf("Start a worker that has the code of %s. The work then continues by itself", history.WorkOf("", c.Name, c.Version))),
+			a.seeWorkers("Start " + worker + ". The work then continues by itself"),
 			{"Or, if your code runs inside the nodes, deploy it there. See which code they have", append(showCluster(), "-o", "json")},
 		}
 	case codeOf(c).Advice() != nil:

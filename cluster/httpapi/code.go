@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // How long the start of an unknown orchestrator waits for a worker, and how often it looks for one.
@@ -53,6 +54,10 @@ func (c codeCheck) resolve(ctx context.Context, work history.Work) (string, erro
 		case <-ctx.Done():
 			return "", fmt.Errorf("wait for a worker: %w", ctx.Err())
 		case <-over:
+			job := history.Work{Hub: work.Hub, Kind: work.Kind, Name: builtin.JobOf(work.Name)}
+			if jobs := c.source.BoundSpellings(job); len(jobs) > 0 {
+				return "", fmt.Errorf("%w: %q is an activity; to run it as a job, start %q", errNoCode, work.Name, jobs[0])
+			}
 			return "", fmt.Errorf("%w: no node and no worker of task hub %q runs %s; check the name, or start its worker", errNoCode, work.Hub, work)
 		}
 	}

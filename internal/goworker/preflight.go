@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/replay"
@@ -25,16 +26,17 @@ import (
 // replaySlots hold the histories of which more pieces follow. A call takes its player out while it runs.
 type replaySlots [workerwire.ReplaySlots]atomic.Pointer[replay.Player]
 
-// withholdAll changes the first offer.
+// withholdAll changes the first offer. As on a node, the activities are not withheld, and so neither are their jobs.
 func withholdAll(o *workerwire.Offer) {
 	o.About.Withheld = make(map[string]string)
-	for _, name := range o.Names[history.OrchestratorWork] {
+	for _, name := range builtin.Without(o.Names[history.OrchestratorWork]) {
 		o.About.Withheld[name] = reason.BeingChecked
 	}
 	for _, name := range o.Names[history.EntityWork] {
 		o.About.Withheld["@"+name] = reason.BeingChecked
 	}
-	o.Names[history.OrchestratorWork], o.Names[history.EntityWork] = nil, nil
+	o.Names[history.OrchestratorWork] = slices.DeleteFunc(o.Names[history.OrchestratorWork], func(name string) bool { return !builtin.Is(name) })
+	o.Names[history.EntityWork] = nil
 }
 
 // unfit says which names have not passed preflight; nil if all have. Call with mu held.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // Nearest returns up to three of some names that look like a name, the most similar one first.
@@ -25,9 +27,26 @@ func Nearest(name string, names []string) []string {
 	return near[:min(len(near), 3)]
 }
 
-// Meant returns the known name of which a name may be a misspelling, or "".
+// Meant returns the known name of which a name may be a misspelling, or "". For the name of an activity, it is
+// that of its job. Otherwise only a job is taken for a job.
 func Meant(name string, known []string) string {
-	if near := Nearest(name, known); len(near) > 0 && !slices.Contains(known, name) {
+	if slices.Contains(known, name) {
+		return ""
+	}
+	if job := builtin.JobOf(name); slices.Contains(known, job) {
+		return job
+	}
+	if activity, isJob := builtin.ActivityOf(name); isJob {
+		var activities []string
+		for _, other := range known {
+			if other, ok := builtin.ActivityOf(other); ok {
+				activities = append(activities, other)
+			}
+		}
+		if near := Nearest(activity, activities); len(near) > 0 {
+			return builtin.JobOf(near[0])
+		}
+	} else if near := Nearest(name, builtin.Without(known)); len(near) > 0 {
 		return near[0]
 	}
 	return ""

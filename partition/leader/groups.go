@@ -13,6 +13,8 @@ import (
 const (
 	// maxGroups bounds the groups of a count. Each entity is a group of those that wait for it.
 	maxGroups = 10_000
+	// maxTagGroupBytes bounds the names of all groups of a count by tag. One value may have 16 KiB.
+	maxTagGroupBytes = 2 << 20
 	// maxFailureGroups is lower, because people read them.
 	maxFailureGroups = 1000
 )
@@ -20,6 +22,9 @@ const (
 // BoundGroups keeps a count from having too many groups. It adds the smallest groups of failures together,
 // and returns an error for other groups.
 func BoundGroups(groups map[string]int64, by history.GroupBy) error {
+	if key, ok := by.Tag(); ok {
+		return boundTagGroups(groups, key)
+	}
 	if by != history.GroupByFailure {
 		if len(groups) > maxGroups {
 			return fmt.Errorf("%w: the orchestrations have more than %d groups; count fewer of them, for example those with one name", api.ErrInvalid, maxGroups)
@@ -42,6 +47,21 @@ func BoundGroups(groups map[string]int64, by history.GroupBy) error {
 		delete(groups, group)
 	}
 	groups[history.OtherFailures] = rest
+	return nil
+}
+
+func boundTagGroups(groups map[string]int64, key string) error {
+	size := 0
+	for group := range groups {
+		size += len(group)
+	}
+	const advice = "count fewer orchestrations, for example those with one status, or with a condition on the tag"
+	switch {
+	case len(groups) > maxGroups:
+		return fmt.Errorf("%w: the tag %.64q makes more than %d groups; %s", api.ErrInvalid, key, maxGroups, advice)
+	case size > maxTagGroupBytes:
+		return fmt.Errorf("%w: the values of the tag %.64q have more than %d MiB together; %s", api.ErrInvalid, key, maxTagGroupBytes>>20, advice)
+	}
 	return nil
 }
 

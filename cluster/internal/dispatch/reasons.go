@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -56,6 +57,10 @@ func (ex *Explainer) withReason(work history.Work, c history.Cause, hints NameHi
 	case r.Code == reason.UnknownName:
 		if c.Subject, r.Subject = work.Name, fmt.Sprintf("%q", work.Name); work.Version != "" {
 			r.Subject += fmt.Sprintf(" in version %q", work.Version)
+		}
+		if activity, isJob := builtin.ActivityOf(work.Name); isJob {
+			c.Reason = fmt.Sprintf("no running node or Go worker binds activity %q", activity) + reason.Offer(ex.SimilarName(work, c, hints))
+			return c
 		}
 	}
 	c.Reason = r.Sentence(c.Reason) + reason.Offer(ex.SimilarName(work, c, hints))

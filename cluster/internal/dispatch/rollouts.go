@@ -19,7 +19,7 @@ func (h *Hosts) newRolloutParts() {
 	h.GoIndex = rollout.OpenIndex(rollout.IndexConfig{
 		FS: h.cfg.FS, Dir: h.cfg.DataDir, Replace: h.data.ReplaceFile, RPC: h.rpc, Log: h.log, Freed: h.BindingsChanged, Drained: h.Drains.Has,
 		Workers: func() []history.Worker { return h.Directory.GoWorkers() },
-		Self:    rollout.Host{ID: h.releaseID(nil, h.self), Inputs: h.code.Inputs.Orchestrators}, Nodes: h.nodeReleasesFor, IsNode: h.isReleaseOfNode,
+		Self:    rollout.Host{ID: h.releaseID(nil, h.self), Inputs: h.code.Inputs}, Nodes: h.nodeReleasesFor, IsNode: h.isReleaseOfNode,
 		IsKept: h.Calls.IsKept, WithdrawnAs: h.Calls.WithdrawnAs,
 		Binding: h.Calls.Binding, SDKActivities: func() map[history.Work]bool { return h.Directory.SDKActivities() },
 	})
@@ -129,10 +129,10 @@ func (h *Hosts) nodeReleasesFor(work history.Work) (all []rollout.Host) {
 		bound, binding = h.code.entities.Names, h.nodesWithEntity
 	}
 	if slices.Contains(bound(), work.Name) {
-		all = append(all, rollout.Host{ID: h.releaseID(nil, h.self), Inputs: h.code.Inputs.Orchestrators})
+		all = append(all, rollout.Host{ID: h.releaseID(nil, h.self), Inputs: h.code.Inputs})
 	}
 	for _, node := range binding(work.Name) {
-		all = append(all, rollout.Host{ID: h.releaseID(nil, node), Inputs: h.members.InputsOf(node).Orchestrators})
+		all = append(all, rollout.Host{ID: h.releaseID(nil, node), Inputs: h.members.InputsOf(node)})
 	}
 	return all
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // YieldSamples gives up each of cluster.Config.Samples in the task hubs in which a worker binds it. A name does not come back
@@ -29,6 +30,9 @@ func (h *Hosts) YieldSamples() {
 // HasYielded reports whether this node has given up a sample in a task hub; see [Hosts.YieldSamples].
 func (c *Code) HasYielded(work history.Work) (yes bool) {
 	if c.anyYielded.Load() {
+		if activity, isJob := builtin.ActivityOf(work.Name); isJob && work.Kind == history.OrchestratorWork {
+			work.Kind, work.Name = history.ActivityWork, activity
+		}
 		_, yes = c.yielded.Load(history.Work{Hub: work.Hub, Kind: work.Kind, Name: work.Name})
 	}
 	return yes

@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/member/news"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -104,7 +105,7 @@ func describeNode(node layout.Node, members []gossip.Member, info *local.NodeInf
 		}
 	}
 	if info != nil {
-		d.Labels, d.Orchestrations, d.Activities, d.Running = info.Labels, slices.Concat(info.Orchestrations, info.Versions), info.Activities, info.Running
+		d.Labels, d.Orchestrations, d.Activities, d.Running = info.Labels, slices.Concat(builtin.Without(info.Orchestrations), info.Versions), info.Activities, info.Running
 		d.Entities, d.Release = info.Entities, info.Release
 		d.ClockAhead, d.ClockWrong = info.Clock.Ahead, info.Clock.Wrong
 		d.Problems, d.Withheld, d.ConsoleURL = info.Problems, info.Withheld, info.Console

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/manage/family"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
 	"github.com/reprise-run/reprise/history"
@@ -88,7 +89,7 @@ type CountQuery struct {
 
 // CountInstances counts orchestrations. Counts by status and name take the same time for any number of
 // orchestrations. Other filters make the leaders look at each one, or at those with the tag or the parent.
-// Errors: as for [Runs.Instances].
+// Errors: as for [Runs.Instances], and [local.ErrNeedsUpgrade].
 func (rs *Runs) CountInstances(ctx context.Context, q CountQuery) (api.InstanceCounts, error) {
 	counts := api.InstanceCounts{Groups: make(map[string]int64)}
 	if err := prepareFilter(&q.Filter); err != nil {
@@ -97,6 +98,9 @@ func (rs *Runs) CountInstances(ctx context.Context, q CountQuery) (api.InstanceC
 	parts, err := rs.partitions()
 	if err != nil {
 		return counts, err
+	}
+	if _, byTag := q.By.Tag(); byTag && rs.layouts.FormatLevel() < history.GroupByTagLevel {
+		return counts, fmt.Errorf("%w before it can count by a tag", local.ErrNeedsUpgrade)
 	}
 	answers := make([]api.CountAnswer, len(parts))
 	err = route.InParallel(len(parts), func(i int) (err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
@@ -216,7 +217,7 @@ func functionsOf(info *local.NodeInfo) (all []boundFunction) {
 	for _, f := range []struct {
 		kind  string
 		names []string
-	}{{"orchestration", info.Orchestrations}, {"orchestration", info.Versions}, {"activity", info.Activities}, {"entity", info.Entities}} {
+	}{{"orchestration", builtin.Without(info.Orchestrations)}, {"orchestration", info.Versions}, {"activity", info.Activities}, {"entity", info.Entities}} {
 		for _, name := range f.names {
 			all = append(all, boundFunction{f.kind, name})
 		}

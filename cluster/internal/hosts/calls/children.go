@@ -16,7 +16,7 @@ func (r *Router) Binding(work history.Work, release uint64) (input string, until
 		if c.id != release || c.Hub != "" && c.Hub != work.Hub || !c.binds(work.Name) {
 			continue
 		}
-		input, binds = rollout.InputOf(c.Inputs.Orchestrators, work), true
+		input, binds = rollout.InputOf(c.Inputs, work), true
 		end := c.gone.Add(awaited)
 		if c.gone.IsZero() { // it stops, or is in preflight
 			end = time.Now().Add(awaited)
@@ -34,7 +34,7 @@ func (r *Router) CheckChild(run rollout.Run, release uint64, input history.Paylo
 	if got == nil || got.Inputs.Checked {
 		return
 	}
-	own := rollout.InputOf(got.Inputs.Orchestrators, run.Work)
+	own := rollout.InputOf(got.Inputs, run.Work)
 	ofCaller, _, _ := r.Binding(run.Work, run.Caller)
 	d := local.Drop{Hub: run.Work.Hub, Kind: history.OrchestratorWork, Name: run.Work.Name, Release: got.Release, Example: run.Instance}
 	r.check(d, &r.childChecks, own, func() fields.Value { return fields.Read(own) }, ofCaller, input)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/hosts/rollout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
@@ -36,7 +37,8 @@ type Host struct {
 	// Code is its [history.CodeLabel]. Release is its [history.GoWorker.ShortProgram], or empty if that is not known.
 	Code, Release string
 	Labels        map[string]string
-	// The names are sorted, and without those of the cluster's own code. They include those that wait for preflight.
+	// The names are sorted, and without those of the cluster's own code and of package builtin, which would make
+	// strangers kin. They include those that wait for preflight.
 	Activities, Orchestrators []string
 	Entities                  []string `json:",omitempty"` // only those that have passed preflight
 	Inputs                    history.Inputs
@@ -60,6 +62,9 @@ type code struct {
 func (h *Host) key() codeKey { return codeKey{h.Hub, h.Node, h.Code, history.DescribeLabels(h.Labels)} }
 
 func (h *Host) binds(orchestrator string) bool {
+	if builtin.Is(orchestrator) {
+		return builtin.Binds(orchestrator, h.Orchestrators, h.Activities)
+	}
 	_, found := slices.BinarySearch(h.Orchestrators, orchestrator)
 	return found
 }

@@ -21,11 +21,11 @@ func (r *Router) IsKept(work history.Work, options *history.TaskOptions, home st
 		if c.Release != home || c.Hub != work.Hub {
 			continue
 		}
-		names := c.Orchestrators
+		binds := c.binds(name)
 		if work.Kind == history.ActivityWork {
-			names = c.Activities
+			_, binds = slices.BinarySearch(c.Activities, name)
 		}
-		if _, binds := slices.BinarySearch(names, name); binds && (options == nil || c.hasLabels(options)) {
+		if binds && (options == nil || c.hasLabels(options)) {
 			return true
 		}
 		known = true

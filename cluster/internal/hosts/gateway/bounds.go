@@ -21,9 +21,9 @@ import (
 const (
 	maxWorkers      = 4096
 	maxWorkersOfHub = 1024
-	maxOfferBytes   = 512 << 10
-	maxBytesOfHub   = 8 << 20
-	maxBytes        = 32 << 20
+	maxOfferBytes   = 1 << 20 // it names each activity twice: also as a job
+	maxBytesOfHub   = 16 << 20
+	maxBytes        = 64 << 20
 	// Claims wait for the first offer of their stream. The largest note fits into the share of a task hub.
 	maxClaimBytesOfHub = 64 << 20
 	maxClaimBytes      = 256 << 20

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/fleet"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -269,7 +270,7 @@ func (x *Index) Describe(hub history.TaskHub, c history.Canary, parts []partitio
 		if u.Workers++; u.Withdrawn {
 			continue
 		}
-		canaryOrchestrates = canaryOrchestrates || u.Release == c.Release && len(w.Names[history.OrchestratorWork]) > 0
+		canaryOrchestrates = canaryOrchestrates || u.Release == c.Release && len(builtin.Without(w.Names[history.OrchestratorWork])) > 0
 		note := func(kind int, name, version string) {
 			work := history.Work{Kind: history.WorkKind(kind), Name: name, Version: version}
 			if !slices.Contains(binders[work], u.Release) {
@@ -316,6 +317,7 @@ func (x *Index) Describe(hub history.TaskHub, c history.Canary, parts []partitio
 	for _, work := range slices.SortedFunc(maps.Keys(binders), func(a, b history.Work) int { return cmp.Compare(b.String(), a.String()) }) {
 		others := slices.DeleteFunc(slices.Clone(binders[work]), func(program string) bool { return program == c.Release })
 		switch {
+		case work.Kind == history.OrchestratorWork && builtin.Is(work.Name): // the names that it follows from say more
 		case len(binders[work]) == 1 && (len(others) == 1 || c.Percent > 0):
 			of(binders[work][0]).Needed = fmt.Sprintf("no other release binds %v", work)
 		case len(others) == 1 && takesNoRuns:

@@ -20,8 +20,8 @@ const (
 	// keepNames is how long a name belongs to Go workers after the last one has left.
 	keepNames = 30 * 24 * time.Hour
 	// Beyond these bounds, the names that have been without a worker longest are freed early.
-	maxNamesOfHub = 8192
-	maxNames      = 65536
+	maxNamesOfHub = 16384 // an activity also has the name of its job
+	maxNames      = 131072
 	// maxLastCodes bounds the releases that are remembered for a name.
 	maxLastCodes = 8
 )

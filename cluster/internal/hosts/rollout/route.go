@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/reason"
@@ -28,7 +29,7 @@ const (
 // Host is a release that binds a name, on nodes or on Go workers.
 type Host struct {
 	ID     uint64
-	Inputs map[string]string // as [history.Inputs].Orchestrators
+	Inputs history.Inputs
 
 	program  string // as a canary names it; empty for nodes
 	versions []string
@@ -37,18 +38,21 @@ type Host struct {
 }
 
 func hostOf(w *history.GoWorker) Host {
-	return Host{ID: ReleaseID(w.Code), Inputs: w.Inputs.Orchestrators, program: w.ShortProgram(), versions: w.Versions}
+	return Host{ID: ReleaseID(w.Code), Inputs: w.Inputs, program: w.ShortProgram(), versions: w.Versions}
 }
 
-// InputOf describes the input type with which a release would run some work; empty if that is not known. types are
-// as [history.Inputs].Orchestrators.
-func InputOf(types map[string]string, work history.Work) string {
+// InputOf describes the input type with which a release would run some work; empty if that is not known.
+func InputOf(types history.Inputs, work history.Work) string {
 	if work.Version != "" {
-		if own, ok := types[work.Name+"@"+work.Version]; ok {
+		if own, ok := types.Orchestrators[work.Name+"@"+work.Version]; ok {
 			return own
 		}
 	}
-	return types[work.Name]
+	own, ok := types.Orchestrators[work.Name]
+	if activity, isJob := builtin.ActivityOf(work.Name); isJob && !ok {
+		return types.Activities[activity]
+	}
+	return own
 }
 
 // fit says how a release reads an input whose type is described as by [InputOf].
@@ -213,7 +217,7 @@ func (x *Index) routeWithCanary(r Run, c history.Canary) *Route {
 	canaries, others := split(present, isCanary)
 	_, othersAway := split(away, isCanary)
 	namesVersion := func(h Host) bool {
-		return slices.Contains(h.versions, r.Work.Name+"@"+r.Work.Version) || h.Inputs[r.Work.Name+"@"+r.Work.Version] != ""
+		return slices.Contains(h.versions, r.Work.Name+"@"+r.Work.Version) || h.Inputs.Orchestrators[r.Work.Name+"@"+r.Work.Version] != ""
 	}
 	if r.Work.Version != "" && slices.ContainsFunc(canaries, namesVersion) && !slices.ContainsFunc(slices.Concat(others, othersAway), namesVersion) {
 		others, othersAway = nil, nil // they would run the code of another version

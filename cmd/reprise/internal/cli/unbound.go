@@ -9,13 +9,14 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // NoteUnboundIn writes a note if no node of d and no worker runs the orchestration.
 func (p *Program) NoteUnboundIn(ctx context.Context, c *client.Client, d client.Cluster, name, waits string) {
 	for _, n := range d.Nodes {
-		if slices.ContainsFunc(n.Orchestrations, func(bound string) bool {
+		if builtin.Binds(name, n.Orchestrations, n.Activities) || slices.ContainsFunc(n.Orchestrations, func(bound string) bool {
 			bound, _, _ = strings.Cut(bound, "@") // a version of it
 			return bound == name
 		}) {
@@ -57,8 +58,14 @@ func UnboundNote(nodes []client.Node, workers []history.Worker, name, waits stri
 			return ""
 		}
 	}
-	return fmt.Sprintf("no node or worker has code for orchestration %q%s; %s until you start a worker that has it",
-		name, reason.Offer(reason.Meant(name, orchestrationsOf(nodes, workers))), waits)
+	meant := reason.Meant(name, orchestrationsOf(nodes, workers))
+	if meant == builtin.JobOf(name) {
+		return fmt.Sprintf("%q is an activity, and no orchestration has that name; %s for one. To run the activity as a job, use the name %q", name, waits, meant)
+	}
+	if activity, isJob := builtin.ActivityOf(name); isJob {
+		return fmt.Sprintf("no node or Go worker binds activity %q%s; %s until you start one that does", activity, reason.Offer(meant), waits)
+	}
+	return fmt.Sprintf("no node or worker has code for orchestration %q%s; %s until you start a worker that has it", name, reason.Offer(meant), waits)
 }
 
 // orchestrationsOf returns the names for which nodes and workers have code.
@@ -67,6 +74,11 @@ func orchestrationsOf(nodes []client.Node, workers []history.Worker) (names []st
 		for _, bound := range n.Orchestrations {
 			if name, _, _ := strings.Cut(bound, "@"); name != "" {
 				names = append(names, name)
+			}
+		}
+		for _, activity := range n.Activities {
+			if job := builtin.JobOf(activity); builtin.Binds(job, nil, n.Activities) {
+				names = append(names, job)
 			}
 		}
 	}

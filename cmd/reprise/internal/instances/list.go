@@ -225,14 +225,18 @@ counts in both groups, and one that has ended in none.
 
 With --by failure, the groups are the failures of failed orchestrations. "#" stands for numbers
 and IDs, and "<name>" for names. Use the text of a group as --failure to list or to change its
-orchestrations.`,
+orchestrations.
+
+With --by tag:KEY, the groups are the values of a tag, and one more for those without it. Children
+inherit the tags of their parent; --top-level leaves them out.`,
 		Example: `  reprise count --status failed --completed-after 1d
-  reprise count --by failure`,
+  reprise count --by failure
+  reprise count --by tag:customer --status pending`,
 		Args: cli.NoArguments,
 	}
 	t.Flags(cmd)
 	f.flags(cmd)
-	cmd.Flags().StringVar(&by, "by", "", "count in groups, by `status|name|cause|failure`")
+	cmd.Flags().StringVar(&by, "by", "", "count in groups, by `status|name|cause|failure|tag:KEY`")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
 		group := client.GroupBy(by)
 		if err := group.Validate(); err != nil {

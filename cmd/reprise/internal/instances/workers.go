@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/fleet"
 )
 
@@ -95,6 +96,9 @@ func workersJSON(workers []history.Worker) []workerJSON {
 		if g := w.Go; g != nil {
 			inGo = &goWorkerJSON{g.Process, g.Program, g.Release, fleet.State(w), g.Labels, g.Withheld}
 			for kind, names := range w.Names {
+				if history.WorkKind(kind) == history.OrchestratorWork {
+					names = builtin.Without(names)
+				}
 				for _, name := range names {
 					if work[kind].Names[name] = []string{}; history.WorkKind(kind) == history.OrchestratorWork {
 						work[kind].Names[name] = append([]string{}, g.VersionsOf(name)...)
