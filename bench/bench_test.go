@@ -323,6 +323,11 @@ func BenchmarkW3(b *testing.B) {
 	loops(b, workload{name: "W3", orchestration: empty, input: newValue(0), steps: 0}, nil, 1, 64, 512)
 }
 
+// BenchmarkW20 is like W3, but each run is the job of an activity.
+func BenchmarkW20(b *testing.B) {
+	loops(b, workload{name: "W20", orchestration: echo.Job(), input: newValue(0), steps: 1}, nil, 1, 64, 512)
+}
+
 func BenchmarkW4(b *testing.B) {
 	loops(b, workload{name: "W4", orchestration: listener, input: newValue(*eventsFlag), steps: *eventsFlag, during: raiseAll}, nil, 1, 64)
 }

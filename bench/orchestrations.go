@@ -22,6 +22,8 @@ var (
 	step = reprise.NewActivity[value, value]("bench.step")
 	// heavyStep returns its input.
 	heavyStep = reprise.NewActivity[value, value]("bench.heavy-step")
+	// echo returns its input, and runs as a job (W20).
+	echo = reprise.NewActivity[value, value]("bench.echo")
 
 	// sequence runs N activities, one after the other (W1, W6).
 	sequence = reprise.NewOrchestrator[value, value]("bench.sequence")
@@ -53,6 +55,7 @@ func bind(r *reprise.Registry) {
 	reprise.Bind(r, step, func(_ context.Context, in value) (value, error) {
 		return newValue(in.N + 1), nil
 	})
+	reprise.Bind(r, echo, func(_ context.Context, in value) (value, error) { return in, nil })
 	reprise.Bind(r, sequence, func(o *reprise.Orchestration, in value) (value, error) {
 		at := newValue(0)
 		for range in.N {

@@ -52,6 +52,20 @@ func TestStartWaitsInItsQueue(t *testing.T) {
 	})
 }
 
+func TestJobInAQueue(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		r.relay()
+		r.commit(func(tx *sql.Tx) error {
+			_, err := Run(r.Context(), r.box, tx, shout.Job(), "hi", client.WithID("job"), client.InQueue(reprise.NewQueue("jobs", reprise.InAll(5)), ""))
+			return err
+		})
+		r.drained()
+		if out, err := client.Attach(r.c, shout.Job(), "job").Result(r.Context()); err != nil || out != "hi!" {
+			r.Errorf("got %q, %v", out, err)
+		}
+	})
+}
+
 func TestLaterTransactionWins(t *testing.T) {
 	onTables(t, func(r rig) {
 		newest := reprise.NewQueue("newest", reprise.PerKey(1), reprise.CancelOldest())

@@ -146,9 +146,12 @@ func startNode(t *testing.T, config cluster.Config, opts ...reprise.RegistryOpti
 	return node
 }
 
+var shout = reprise.NewActivity[string, string]("shout")
+
 func newRegistry(opts ...reprise.RegistryOption) *reprise.Registry {
 	registry := reprise.NewRegistry(opts...)
 	reprise.Bind(registry, echo, func(_ *reprise.Orchestration, in string) (string, error) { return in, nil })
+	reprise.Bind(registry, shout, func(_ context.Context, in string) (string, error) { return in + "!", nil })
 	reprise.Bind(registry, waiter, func(o *reprise.Orchestration, _ string) (string, error) { return word.Await(o) })
 	reprise.Bind(registry, note, func(_ *reprise.EntityContext, all *[]int, n int) ([]int, error) {
 		if n != 0 {

@@ -4,7 +4,7 @@
 //
 // A run creates a [World]. For some time, clients start random orchestrations while a nemesis
 // injects faults. Then all faults end, and checkers verify docs/reference/guarantees.md:
-//   - every acknowledged start ended with the right result (G1)
+//   - every acknowledged start ended with the right result, also that of a job (G1)
 //   - operations on an ID are linearizable, and no read goes back (G2, G10)
 //   - replicas are equal byte for byte, and a history only grows (G3)
 //   - each activity ran and was recorded once (G4)

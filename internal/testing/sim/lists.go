@@ -153,7 +153,33 @@ func (c *client) list(s *stock, which selection) {
 	if n, ok := c.countBy(s.hub, which.Filter, history.NotGrouped); ok && complete && (n[""] < int64(least) || n[""] > int64(most)) {
 		c.complain("G10a: %d orchestrations in %s fit %+v, but there are %d to %d", n[""], s.hub, which.Filter, least, most)
 	}
+	if c.hasNewestLevel.Load() && complete {
+		c.countByDigit(s, which)
+	}
 	c.listed.Add(1)
+}
+
+// countByDigit counts what a selection selects of a stock by its tag (G10a).
+func (c *client) countByDigit(s *stock, which selection) {
+	got, ok := c.countBy(s.hub, which.Filter, history.GroupByTag("digit"))
+	if !ok {
+		return
+	}
+	least, most := map[string]int64{}, map[string]int64{}
+	for id, item := range s.items {
+		group := "digit=" + lastDigit(id)
+		if item.unsure {
+			most[group]++
+		} else if item.execution != "" && which.fits(item.idState) && which.fitsTags(id) {
+			least[group]++
+			most[group]++
+		}
+	}
+	for _, group := range slices.AppendSeq(slices.Collect(maps.Keys(got)), maps.Keys(least)) {
+		if n := got[group]; n < least[group] || n > most[group] {
+			c.complain("G10a: %d orchestrations in %s fit %+v and have %s, but there are %d to %d", n, s.hub, which.Filter, group, least[group], most[group])
+		}
+	}
 }
 
 // listAll returns all pages of a list, or nil if the cluster does not answer. complete is false if the

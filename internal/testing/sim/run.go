@@ -327,6 +327,7 @@ func Run(o Options) Report {
 		{"documents", load.checkDocuments},
 		{"blobs", load.checkBlobs},
 		{"senders", load.checkSenders},
+		{"jobs", load.checkJobs},
 		{"bank", load.checkBank},
 		{"journals", load.checkJournals},
 		{"canceled", func() { load.checkCanceled(book) }},

@@ -63,6 +63,7 @@ type workload struct {
 	banked    []banking
 	published []publishing // and not purged
 	senders   []api.InstanceRef
+	jobs      []startedJob
 	counted   map[int]*counting // by client
 	canceled  []cancelling
 	parcels   []api.InstanceRef
@@ -152,7 +153,9 @@ func (c *client) run(ctx context.Context) {
 	for pause(ctx, time.Duration(c.rng.IntN(4000))*time.Millisecond) {
 		switch n := c.rng.IntN(14); {
 		case n < 6:
-			c.startMixed()
+			if c.startMixed(); n == 0 {
+				c.startJob()
+			}
 		case n == 6 && c.rng.IntN(2) == 0:
 			c.collect(ctx)
 		case n < 8:

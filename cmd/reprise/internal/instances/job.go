@@ -17,7 +17,7 @@ import (
 
 // JobCommand returns "reprise job".
 func JobCommand(p *cli.Program) *cobra.Command {
-	cmd := &cobra.Command{Use: "job", Short: "See and cancel jobs, which change many orchestrations"}
+	cmd := &cobra.Command{Use: "job", Short: "See and cancel bulk jobs, which change many orchestrations"}
 	cmd.AddCommand(jobListCommand(p), jobShowCommand(p), jobCancelCommand(p))
 	return cmd
 }
