@@ -88,6 +88,7 @@ func (a *activity) start(o *Orchestration, in any, inType, outType reflect.Type,
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task := &history.TaskScheduled{
 			Name: name, Input: input, Retry: options.retries.policy, Timeout: options.timeout, Options: options.taskOptions(), Tags: maps.Clone(tags),
+			Key: options.key,
 		}
 		if f.unlisted() {
 			o.h.Checklist().Unlist(task)
@@ -186,6 +187,7 @@ type activityOptions struct {
 	use      limiterOptions
 	local    bool
 	noEffect bool
+	key      history.StepKey // zero: the engine derives it
 	err      error
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -49,6 +50,7 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 	if err := checkVersion(d.version); err != nil {
 		return fmt.Errorf("bind orchestration %q: %w", d.name, err)
 	}
+	r.bindBatches(d.name)
 	program := d.program(r, fn)
 	if d.version != "" {
 		r.bindVersion(d.name, d.version, program)
@@ -63,7 +65,11 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 // program returns what the engine runs for fn.
 func (d orchestrator) program(r *Registry, fn function[*Orchestration]) engine.Program {
 	what := fmt.Sprintf("orchestration %q", d.name)
-	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, what, newFieldCheck(r, fn.in, "input of "+what), fn.newInput,
+	around := r.aroundOrchestrators
+	if batches.Owns(d.name) { // a batch is one step of the orchestrator that calls it
+		around = nil
+	}
+	run := intercepted(around, overPayloads(r.codec, what, newFieldCheck(r, fn.in, "input of "+what), fn.newInput,
 		func(c *OrchestrationCall, in any) (any, error) {
 			return toEnd(c.Orchestration, func() (any, error) {
 				out, err := fn.call(c.Orchestration, in)
@@ -150,10 +156,15 @@ func (d orchestrator) start(o *Orchestration, in any, inType reflect.Type, opts 
 		if a.count > 1 && a.queueAge == 0 && (child.Queue != nil || history.QueueOfTags(child.Tags) != nil) {
 			a.queueAge = history.QueueAge(a.about.First.UnixNano()) // the queue has refused it, or gave no ages yet
 		}
-		p := o.h.StartChildAsOf(a.queueAge, hadRun, child, func(p *engine.Promise) {
-			hadRun = hadRun || p.Failure != nil && p.Failure.Type != history.FailureExists
-			settled(p)
-		})
+		var p *engine.Promise
+		if options.adoption != nil {
+			p = o.h.AdoptChild(*options.adoption, child, settled)
+		} else {
+			p = o.h.StartChildAsOf(a.queueAge, hadRun, child, func(p *engine.Promise) {
+				hadRun = hadRun || p.Failure != nil && p.Failure.Type != history.FailureExists
+				settled(p)
+			})
+		}
 		f.trail.began(history.AwaitedStep{TaskID: p.ID(), Name: d.name, Child: child.Instance})
 		return p
 	}
@@ -241,6 +252,10 @@ type childOptions struct {
 	priority          int
 	replacesCompleted bool
 	tellEndOf         string // the entity that has the operation tellEnd
+
+	// These are for batches.
+	generated bool // no run has had the ID
+	adoption  *history.Adoption
 }
 
 // applyChild applies the options of a start, and adds the tags that it inherits.
@@ -266,7 +281,7 @@ func applyChild(from Sender, opts []ChildOption) childOptions {
 
 // created returns the decision to start an orchestration.
 func (s childOptions) created(name string, input history.Payload) *history.SubOrchestrationInstanceCreated {
-	return &history.SubOrchestrationInstanceCreated{Instance: s.id, Name: name, Version: s.version, Input: input, Tags: maps.Clone(s.tags), Timeout: s.timeout, TellEnd: s.tellEnd, Queue: s.queue}
+	return &history.SubOrchestrationInstanceCreated{Instance: s.id, Name: name, Version: s.version, Input: input, Tags: maps.Clone(s.tags), Timeout: s.timeout, TellEnd: s.tellEnd, Queue: s.queue, Generated: s.generated}
 }
 
 type childOption func(*childOptions)

@@ -87,6 +87,9 @@ type Execution struct {
 	// now is the orchestrator's clock: the time at which the episode began.
 	now     time.Time
 	rewound time.Time // see [Handle.RewoundAt]
+	// rewinds and undone are those of [Handle.Rewinds].
+	rewinds int
+	undone  history.Undone
 	// nextID is the ID of the next decision.
 	nextID int32
 	// notes is for the notes of decisions.

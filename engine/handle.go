@@ -157,6 +157,15 @@ func (h *Handle) StartChild(child *history.SubOrchestrationInstanceCreated, sett
 	return h.start(child, &Promise{kind: childPromise, settled: settled})
 }
 
+// AdoptChild is [Handle.StartChild] for a run that the instance has started before.
+func (h *Handle) AdoptChild(how history.Adoption, child *history.SubOrchestrationInstanceCreated, settled func(*Promise)) *Promise {
+	h.checkUse("start something")
+	h.makeRoom(child) // that may end the turn
+	h.x.notes.adoption = &how
+	defer func() { h.x.notes.adoption = nil }()
+	return h.StartChild(child, settled)
+}
+
 // StartDetached decides to start another orchestration without a parent. If it has no
 // instance ID, StartDetached generates one and sets it.
 func (h *Handle) StartDetached(child *history.SubOrchestrationInstanceCreated) {
@@ -207,6 +216,9 @@ func (h *Handle) Cancel(p *Promise, reason string) {
 
 // RewoundAt returns the time of the episode with the last rewind or fork, or the zero time.
 func (h *Handle) RewoundAt() time.Time { return h.x.rewound }
+
+// Rewinds counts the rewinds and forks so far, and returns what the operator has chosen for the last one.
+func (h *Handle) Rewinds() (count int, undone history.Undone) { return h.x.rewinds, h.x.undone }
 
 // SetCustomStatus sets the status that the instance shows after the episode.
 func (h *Handle) SetCustomStatus(status history.Payload) {

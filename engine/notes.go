@@ -42,13 +42,14 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
-	lastRead     int64            // the position of the episode with the last one
-	unnotedRead  int64            // see [Rules.takeClockRead]
-	acted        bool             // a step or a message was decided
-	hasUndo      bool             // a saga has got a function
-	inSaga       bool             // a saga has begun a step
-	queueAge     history.QueueAge // of the child that is being started
-	once         bool             // likewise
+	lastRead     int64             // the position of the episode with the last one
+	unnotedRead  int64             // see [Rules.takeClockRead]
+	acted        bool              // a step or a message was decided
+	hasUndo      bool              // a saga has got a function
+	inSaga       bool              // a saga has begun a step
+	queueAge     history.QueueAge  // of the child that is being started
+	once         bool              // likewise
+	adoption     *history.Adoption // likewise
 	// gaveUp and woundDown are the positions of the episodes in which the last [Handle.WindDown] began and ended.
 	gaveUp, woundDown int64
 	// acts counts the steps and messages that are no undo. cleanedUp is the last episode that has ended a WindDown with any.
@@ -177,7 +178,7 @@ func (x *Execution) annotate(e *history.Event) {
 	if x.notes.acted = true; p.undoes == nil {
 		x.notes.acts++
 	}
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && clockRead == 0 && !guarded && key == "" && (!writes || x.notes.queueAge == 0 && !x.notes.once) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && clockRead == 0 && !guarded && key == "" && (!writes || x.notes.queueAge == 0 && !x.notes.once && x.notes.adoption == nil) {
 		return
 	}
 	if x.replay.active {
@@ -187,7 +188,7 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled, Key: key}
+	note := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled, Key: key, Adoption: x.notes.adoption}
 	if note.Guarded, note.Unlisted, note.Once = guarded, unlisted, x.notes.once; local {
 		if x.notes.local.Repeated {
 			note.Strays = []history.Stray{{}}

@@ -95,7 +95,7 @@ func without(all []*coroutine, c *coroutine) []*coroutine {
 func (h *Handle) StartChildAsOf(age history.QueueAge, repeats bool, child *history.SubOrchestrationInstanceCreated, settled func(*Promise)) *Promise {
 	h.checkUse("start something")
 	x := h.x
-	once := child.Instance != "" && !x.keys.children.takeRemoved(child.Instance) && !repeats && !x.keys.steps.ids.IsZero()
+	once := child.Instance != "" && !child.Generated && !x.keys.children.takeRemoved(child.Instance) && !repeats && !x.keys.steps.ids.IsZero()
 	x.notes.queueAge, x.notes.once = age, once
 	defer func() { x.notes.queueAge, x.notes.once = 0, false }()
 	return h.StartChild(child, settled)

@@ -71,6 +71,9 @@ func (ks *Keys) DerivesKeys() bool {
 	return !ks.steps.ids.IsZero() && (!ks.x.replay.active || ks.x.replaysFullTurn())
 }
 
+// HasSeed reports whether the execution has begun at a format level that derives keys.
+func (ks *Keys) HasSeed() bool { return !ks.steps.ids.IsZero() }
+
 // IDSeed returns what the code's new IDs and random numbers follow from.
 func (ks *Keys) IDSeed() [sha256.Size]byte {
 	if !ks.steps.ids.IsZero() && !ks.x.isFork() {
@@ -153,6 +156,7 @@ func (ks *Keys) keyDecision(e *history.Event) (noted string) {
 		switch {
 		case ks.x.replay.active:
 			b.Key = ks.x.replay.recorded[ks.x.replay.cursor].Body.(*history.TaskScheduled).Key
+		case !b.Key.IsZero(): // the code has chosen it
 		case b.SinceFirst > 0:
 			b.Key = k.of(first)
 		case kept == nil && b.Retry.AwaitsRepair(): // it only waits, and must not count as a call without an input

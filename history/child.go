@@ -125,6 +125,21 @@ func (b *SubOrchestrationInstanceCanceled) describe(l *line) {
 	l.quoted("instance", string(b.Instance)).flag("request", b.Request).quoted("reason", b.Reason)
 }
 
+// Adoption says how an orchestration takes over a child that its instance has started before, in place of a new start.
+// It gets the outcome of that run, also if that has ended already.
+type Adoption struct {
+	// Rewinds lets a child that has ended without a result go back first, like that of a rewound parent.
+	Rewinds bool
+	// Undone is for that rewind. Only if it allows repeats does a child that was purged start from the beginning.
+	Undone Undone
+}
+
+func (a *Adoption) fields(c *pack.Codec) {
+	c.Array(2)
+	c.Bool(&a.Rewinds)
+	pack.Text(c, &a.Undone)
+}
+
 // ParentInstance names an instance and one of its decisions: the one that started a child,
 // called an entity or asked for its lock. The outcome goes there.
 type ParentInstance struct {

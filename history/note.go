@@ -115,6 +115,8 @@ type Note struct {
 	// SinceTry is set on the [TimerCreated] of a back-off, in a run with a [Seed]. It is how much lower the ID of the
 	// failed try is. For a local activity, it leads to the decision with which the call began.
 	SinceTry int32
+	// Adoption is set on a decision for a child that exists, and on the [ExecutionRewound] that is sent for it.
+	Adoption *Adoption
 
 	// The other fields are for [ExecutionRewound].
 
@@ -296,7 +298,7 @@ func (n Note) Extra() []byte {
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
 		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly, len(n.Ancestors) > 0,
-		len(n.Overtaken) > 0, n.KeyRead, n.Point != nil, len(n.Reset) > 0, n.Unseen, n.SinceTry != 0))
+		len(n.Overtaken) > 0, n.KeyRead, n.Point != nil, len(n.Reset) > 0, n.Unseen, n.SinceTry != 0, n.Adoption != nil))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -355,6 +357,7 @@ func (n *Note) fields(c *pack.Codec) {
 	list(c, &n.Reset)
 	c.Bool(&n.Unseen)
 	pack.Number(c, &n.SinceTry)
+	pointer(c, &n.Adoption)
 }
 
 // bodyField stores a body that may be nil.

@@ -106,7 +106,7 @@ func (c *checks) stamp(s Reader, a Address, r *Record, t Turn, steps []history.S
 			}
 			for _, step := range fresh {
 				if key != "" && (step.TaskID == first || step.TaskID == e.ID) {
-					step.Key = string(a.Hub) + "/" + string(a.ID) + "/" + key
+					step.Key = KeyPrefix(a, r) + key
 				}
 			}
 			if e.ID == history.NoID {

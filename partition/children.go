@@ -161,6 +161,8 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	if fx.again != nil { // the child may exist
 		start, note.Undone, note.Guard = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone, r.Guard().ForChildren()
 		note.Point = decided.Point
+	} else if how := decided.Adoption; how != nil {
+		start, note.Undone, note.Adoption = &history.ExecutionRewound{Reason: "its parent tries it again", Start: started}, how.Undone, how
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
@@ -379,6 +381,19 @@ func (r *Record) IsRunOf(name string) bool {
 	return r.Name == name || r.Worker != nil && strings.EqualFold(r.Name, name)
 }
 
+// RefuseAdoption returns the answer to a parent that wants a child which is gone.
+func RefuseAdoption(a Address, started *history.ExecutionStarted) OutboxMessage {
+	failure := &history.Failure{NonRetriable: true, Message: fmt.Sprintf("orchestration %q was purged or replaced; allow repeats to start it from the beginning", a.ID)}
+	return answerToStart(a, started, &history.SubOrchestrationInstanceFailed{TaskID: started.Parent.TaskID, Failure: failure})
+}
+
+func answerToStart(a Address, started *history.ExecutionStarted, body history.Body) OutboxMessage {
+	return OutboxMessage{
+		Hub: a.Hub, From: a.ID, FromExecution: started.ExecutionID, To: started.Parent.Instance, ToExecution: started.Parent.Execution,
+		Event: history.Event{ID: history.NoID, Body: body},
+	}
+}
+
 // RefuseStart returns the answer to a parent whose child was not started because a run has or had
 // its ID. It returns nil if there is no parent.
 func RefuseStart(a Address, r *Record, started *history.ExecutionStarted) *OutboxMessage {
@@ -396,8 +411,5 @@ func RefuseStart(a Address, r *Record, started *history.ExecutionStarted) *Outbo
 	if p.Operation != "" {
 		body = outcomeSignal(p.Operation, history.NewOutcome(a.ID, history.Failed, failure), started.Trace)
 	}
-	return &OutboxMessage{
-		Hub: a.Hub, From: a.ID, FromExecution: started.ExecutionID, To: p.Instance, ToExecution: p.Execution,
-		Event: history.Event{ID: history.NoID, Body: body},
-	}
+	return new(answerToStart(a, started, body))
 }

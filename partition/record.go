@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -178,6 +179,14 @@ func (r *Record) historyOwner() history.ExecutionID {
 // know the instance by its first execution or by the present one.
 func (r *Record) IsExecution(e history.ExecutionID) bool {
 	return e == r.Execution || e == r.FirstExecution && e != ""
+}
+
+// KeyPrefix returns what the idempotency keys of an instance's activities begin with. Those of a part belong to its batch.
+func KeyPrefix(a Address, r *Record) string {
+	if r.Name == batches.PartName && r.Parent != nil {
+		a.ID = r.Parent.Instance
+	}
+	return string(a.Hub) + "/" + string(a.ID) + "/"
 }
 
 // depth returns how many orchestrations wait above the instance.

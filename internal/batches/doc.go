@@ -2,7 +2,7 @@
 //
 // A batch is an orchestration named [Name]. It lists the items, and hands them to its children, the parts. A part is
 // named [PartName], and starts each of its items as an activity or a child. All tries of an item have the same
-// [history.TaskScheduled].Key, or the same instance ID. Only the first start of a child has its input.
+// [history.TaskScheduled].Key, or the same instance ID.
 //
 // A part or a batch with a failed item ends as Failed, in a turn of its own. A rewind takes back only that turn. The
 // code notices the rewind, and tries the failed items again; so does a running batch when it gets [RetryEvent].

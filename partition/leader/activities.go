@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -314,11 +315,8 @@ func (ac *activities) nextFence() history.Fence {
 
 // idempotencyKey returns the key of an activity. It stays the same if the instance is rewound.
 func (a *attempt) idempotencyKey(scheduled *history.TaskScheduled) string {
-	if a.row.TaskKey != "" {
-		return string(a.id.Hub) + "/" + string(a.id.Instance) + "/" + a.row.TaskKey
-	}
-	if !scheduled.Key.IsZero() {
-		return string(a.id.Hub) + "/" + string(a.id.Instance) + "/" + scheduled.Key.String()
+	if key := cmp.Or(a.row.TaskKey, scheduled.Key.String()); key != "" {
+		return partition.KeyPrefix(a.instance.addr, a.instance.record) + key
 	}
 	return IdempotencyKey(contract.ExecutionKey{Hub: a.id.Hub, Instance: a.id.Instance, Execution: a.id.Execution}, a.id.TaskID-scheduled.SinceFirst)
 }

@@ -152,6 +152,7 @@ func (ep *episodes) runOn(in *loadedInstance, fx partition.Effects) error {
 // deliverRewind gives an instance the message that its parent was rewound and wants it again. If the
 // instance has completed, the parent gets the result once more. If it has failed, it is rewound too. If
 // it does not exist any more, it is started. With a point, it goes back to that whatever its status.
+// A parent sends the same message for a [history.Adoption].
 func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.ExecutionRewound, m *message) error {
 	note, err := m.Event.Note()
 	switch wanted := partition.IsWantedAgain(in.record, rewound.Start); {
@@ -159,6 +160,8 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 		return err
 	case !wanted && note.Point != nil:
 		return dl.replyWith(m, partition.RefusePoint(in.addr, rewound.Start, nil)...)
+	case !wanted && note.Adoption != nil && !note.Undone.AllowsRepeats():
+		return dl.replyWith(m, partition.RefuseAdoption(in.addr, rewound.Start))
 	case !wanted:
 		return dl.deliverPlainStart(in, "", rewound.Start, m)
 	}
@@ -179,7 +182,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	var problem error
 	if p := note.Point; p != nil && p.Execution != in.record.Execution {
 		problem = errors.New("it has continued as new or gone back since the plan was made")
-	} else if p != nil || api.RewoundWithParent(in.record.Status) {
+	} else if p != nil || api.RewoundWithParent(in.record.Status) && (note.Adoption == nil || note.Adoption.Rewinds) {
 		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone, Guard: note.Guard, WithParent: true}
 		if p != nil {
 			o.Guard, o.Below, o.Followed = p.Guard(note.Guard), p.Below, p.Followed
