@@ -110,6 +110,8 @@ func awaited(c history.Cause) string {
 		return words + c.Target
 	case c.Kind == history.WaitsForEvent && c.OnWorker:
 		return "an event, probably"
+	case c.State == history.PlaceFreed:
+		return fmt.Sprintf("%v “%s”, without a place in its queue", c.Kind, c.Target)
 	case c.Kind == history.WaitsForEvent, c.Kind == history.WaitsForUpdate, c.Kind == history.WaitsForActivity:
 		return fmt.Sprintf("%v “%s”", c.Kind, c.Target)
 	case c.Kind == history.WaitsForQueue:

@@ -25,7 +25,10 @@ func (in *foundRows) checkPlace(events []history.Event, inbox []*InboxMessage) {
 	for _, m := range inbox {
 		follow(m.Event)
 	}
-	if rec.Status.Ended() || rec.StartArmed {
+	if p.Idle && (want != PlaceHeld || p.away == p.IsWaking() || !rec.onlyWaits()) {
+		in.bad("it is idle, but has work, or has given its place up in another way")
+	}
+	if rec.Status.Ended() || rec.StartArmed || p.IsIdle() {
 		want = PlaceNone
 	}
 	if p.State != want && (want != PlaceHeld || p.State != PlaceAsked) {

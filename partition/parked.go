@@ -50,7 +50,7 @@ var reasonCodes = map[ParkCause]reason.Code{
 // MarshalText gives logs in JSON the name too.
 func (c ParkCause) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
-// BelowLevel is the name under which older releases have parked instances that wait for a format level, with [NoRoom].
+// BelowLevel is the name under which instances are parked that wait for a format level, with [NoRoom].
 const BelowLevel = "format level"
 
 // Parked says why an instance is parked.

@@ -21,7 +21,7 @@ type PlaceState uint8
 
 // The states of a run.
 const (
-	// PlaceNone: the queue does not know the run. It has ended, has given up its place, or is scheduled for later.
+	// PlaceNone: the queue does not know the run. It has ended, has given up its place, is idle, or is scheduled for later.
 	PlaceNone PlaceState = 0
 	// PlaceAsked: it waits for a place, and nothing of it runs meanwhile.
 	PlaceAsked PlaceState = 1
@@ -65,7 +65,7 @@ type Place struct {
 
 	// Frees is set if the last grant said that the queue has [history.QueueLimits].FreeWhileWaiting.
 	Frees bool
-	// Idle is set while the run has given its place up because it only waits. Its code knows nothing of that.
+	// Idle is set from when the run gives its place up because it only waits, until it has one again; see idleplace.go.
 	Idle bool
 }
 
@@ -200,7 +200,7 @@ func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 // caller writes the record, and carries out the effects.
 func EnterQueue(s Store, a Address, r *Record, answer *history.QueueMessage, now time.Time) (fx Effects) {
 	p := r.Place
-	p.Ticket, p.State, p.Age = answer.Ticket, PlaceHeld, answer.Age
+	p.Ticket, p.State, p.Age, p.Frees = answer.Ticket, PlaceHeld, answer.Age, answer.Frees
 	if answer.Op != history.QueueGrant {
 		p.State, p.Since = PlaceAsked, now
 		armDeadline(s, a, r, &fx)
@@ -235,7 +235,7 @@ func (p *Place) stopWaiting(s Store, a Address, state PlaceState) {
 	if !p.Until.IsZero() {
 		s.Delete(p.timer(a).Key())
 	}
-	*p = Place{Entry: p.Entry, Ticket: p.Ticket, State: state, Age: p.Age, Displaced: p.Displaced}
+	*p = Place{Entry: p.Entry, Ticket: p.Ticket, State: state, Age: p.Age, Displaced: p.Displaced, Frees: p.Frees}
 }
 
 // TakePlace records the grant for a run that waits, and writes the record. The caller carries out the effects. If the

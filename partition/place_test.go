@@ -65,7 +65,8 @@ func TestGoldenPlaces(t *testing.T) {
 		} {
 			text += fmt.Sprintf("%x\n%x\n%s\n", row[0], row[1], Describe(row[0], row[1]))
 		}
-		return text + fmt.Sprintf("%x\n", history.Note{QueueAge: 9, Asked: true}.Extra())
+		idle := (&Record{Place: &Place{Entry: history.QueueEntry{Priority: -7}, away: true, Frees: true, Idle: true}}).Encode()
+		return text + fmt.Sprintf("%x\n%x\n%s\n", history.Note{QueueAge: 9, Asked: true}.Extra(), idle, Describe(anAddress.RecordKey(), idle))
 	})
 }
 

@@ -159,7 +159,11 @@ func queueText(e *history.QueueEntry) string {
 	if e == nil {
 		return ""
 	}
-	return " in queue " + e.Queue + optional(" for ", e.Key)
+	text := " in queue " + e.Queue + optional(" for ", e.Key)
+	if e.Priority != 0 {
+		text += " with priority " + strconv.Itoa(e.Priority)
+	}
+	return text
 }
 
 func optional(before, text string) string {

@@ -53,7 +53,7 @@ func (h *Handler) startAndRaise(ctx context.Context, c *call) (answer, error) {
 	}
 	event.Start = &api.NewRun{Name: start.Name, Version: start.Version, Input: api.Value(input), ReplaceExisting: slices.Collect(maps.Keys(replace))}
 	if start.Queue != nil {
-		event.Start.Queue, event.Start.QueueKey = start.Queue.Queue, start.Queue.Key
+		event.Start.Queue, event.Start.QueueKey, event.Start.Priority = start.Queue.Queue, start.Queue.Key, start.Queue.Priority
 	}
 	raised, err := h.raiseEvent(ctx, c, event)
 	if err != nil {

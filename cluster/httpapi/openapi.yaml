@@ -21,6 +21,7 @@ x-shared:
   - &version {name: version, in: query, schema: {type: string}, description: The version of the orchestrator.}
   - &queue {name: queue, in: query, schema: {type: string}, description: The queue in which the run waits for a place.}
   - &queueKey {name: queueKey, in: query, schema: {type: string}, description: The key of the run in its queue.}
+  - &priority {name: priority, in: query, schema: {type: integer, minimum: -100, maximum: 100}, description: The priority of the run in its queue. A higher one goes first.}
   - &timeout {name: timeout, in: query, schema: {type: number, minimum: 0}, description: Seconds to wait for the end; more than 600 count as 600.}
   - &pollingInterval {name: pollingInterval, in: query, schema: {type: number, minimum: 0}, description: Has no effect.}
   - &showInput {name: showInput, in: query, schema: {type: boolean, default: true}, description: Show inputs.}
@@ -121,7 +122,7 @@ paths:
       operationId: start
       summary: Start an orchestration
       x-role: operate
-      parameters: [*functionName, *taskHub, *connection, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      parameters: [*functionName, *taskHub, *connection, *version, *queue, *queueKey, *priority, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       requestBody: {content: *json}
       responses: *started
   /orchestrators/{functionName}/{instanceId}:
@@ -130,7 +131,7 @@ paths:
       summary: Start an orchestration with an ID
       description: An instance with this ID gives 409, also after its end, unless replaceExisting names its status.
       x-role: operate
-      parameters: [*functionName, *instanceId, *taskHub, *connection, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      parameters: [*functionName, *instanceId, *taskHub, *connection, *replaceExisting, *version, *queue, *queueKey, *priority, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       requestBody: {content: *json}
       responses: *started
   /orchestrators/{functionName}/{instanceId}/raiseEvent/{eventName}:
@@ -138,7 +139,7 @@ paths:
       operationId: startAndRaise
       summary: Raise an event, and start the run if none is open
       x-role: operate
-      parameters: [*functionName, *instanceId, *eventName, *taskHub, *connection, *input, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *failureIsError, *key]
+      parameters: [*functionName, *instanceId, *eventName, *taskHub, *connection, *input, *replaceExisting, *version, *queue, *queueKey, *priority, *timeout, *pollingInterval, *failureIsError, *key]
       requestBody: {content: *json}
       responses:
         <<: *started
@@ -149,7 +150,7 @@ paths:
       summary: Start an orchestration, or use its run with this ID
       description: The run is used unless replaceExisting names its status. A run of another orchestrator, with another input, or that retention has deleted gives 409.
       x-role: operate
-      parameters: [*functionName, *instanceId, *taskHub, *connection, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      parameters: [*functionName, *instanceId, *taskHub, *connection, *replaceExisting, *version, *queue, *queueKey, *priority, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       requestBody: {content: *json}
       responses: *started
   /startOnce/{functionName}/{instanceId}/raiseEvent/{eventName}:
@@ -157,7 +158,7 @@ paths:
       operationId: startOnceAndRaise
       summary: Raise an event for a run of this orchestrator, and start it if none is open
       x-role: operate
-      parameters: [*functionName, *instanceId, *eventName, *taskHub, *connection, *input, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *failureIsError, *key]
+      parameters: [*functionName, *instanceId, *eventName, *taskHub, *connection, *input, *replaceExisting, *version, *queue, *queueKey, *priority, *timeout, *pollingInterval, *failureIsError, *key]
       requestBody: {content: *json}
       responses:
         <<: *started

@@ -9,16 +9,21 @@ import (
 
 func TestMisspeltQueueParameters(t *testing.T) {
 	for raw, want := range map[string]string{
-		"queue=runs&QUEUEKEY=acme":  "",
-		"queue=runs&other=1":        "",
-		"queuedBy=me&queueName=x":   "",
-		"queue=runs&queue-key=acme": "misspelt",
-		"queue=runs&Queue_Key=acme": "misspelt",
-		"queue=runs&queueKye=acme":  "misspelt",
-		"queue-key=acme":            "misspelt",
-		"reprise.queue=runs":        "misspelt",
-		"queueKey=acme":             "queueKey needs queue",
-		"queueKey=":                 "queueKey needs queue",
+		"queue=runs&QUEUEKEY=acme":   "",
+		"queue=runs&other=1":         "",
+		"queuedBy=me&queueName=x":    "",
+		"queue=runs&queue-key=acme":  "misspelt",
+		"queue=runs&Queue_Key=acme":  "misspelt",
+		"queue=runs&queueKye=acme":   "misspelt",
+		"queue-key=acme":             "misspelt",
+		"reprise.queue=runs":         "misspelt",
+		"queueKey=acme":              "queueKey needs queue",
+		"queue=runs&priority=-100":   "",
+		"queue=runs&priority=101":    "from -100 to 100",
+		"queue=runs&priority=high":   "from -100 to 100",
+		"queue=runs&queuePriority=1": "misspelt",
+		"priority=1":                 "priority needs queue",
+		"queueKey=":                  "queueKey needs queue",
 	} {
 		q, err := parseQuery(raw)
 		if err != nil {

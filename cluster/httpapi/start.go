@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
+	"github.com/reprise-run/reprise/internal/parse"
 )
 
 // startOnce is the route of a start that uses the existing run of its orchestrator.
@@ -96,18 +97,28 @@ func (q *query) queue() *history.QueueEntry {
 	name, key := q.text("queue"), q.text("queueKey")
 	for given := range q.values {
 		if misspellsQueue(given, name != "") { // the run would escape its limit
-			q.err = cmp.Or(q.err, invalid("a parameter of the queue is misspelt; want queue and queueKey"))
+			q.err = cmp.Or(q.err, invalid("a parameter of the queue is misspelt; want queue, queueKey and priority"))
 		}
 	}
 	switch {
 	case name != "":
-		return &history.QueueEntry{Queue: name, Key: key}
+		return &history.QueueEntry{Queue: name, Key: key, Priority: q.priority()}
 	case len(q.list("queue")) > 0: // perhaps from a variable that is not set; the run would have no limit
 		q.refuse("queue", "the name of a queue")
 	case len(q.list("queueKey")) > 0:
 		q.err = cmp.Or(q.err, invalid("queueKey needs queue"))
+	case len(q.list("priority")) > 0:
+		q.err = cmp.Or(q.err, invalid("priority needs queue"))
 	}
 	return nil
+}
+
+func (q *query) priority() int {
+	n, err := parse.Int[int32](cmp.Or(q.text("priority"), "0"))
+	if err != nil || history.ValidateQueuePriority(int(n)) != nil {
+		q.refuse("priority", fmt.Sprintf("a whole number from %d to %d", history.MinQueuePriority, history.MaxQueuePriority))
+	}
+	return int(n)
 }
 
 // misspellsQueue reports whether a parameter, in lower case, was meant to be queue or queueKey. A start ignores

@@ -39,10 +39,10 @@ func TestStartInQueue(t *testing.T) {
 	t.Cleanup(func() { s.Stop(t.Context()) })
 	t.Setenv("REPRISE_ADDRESS", l.Addr().String())
 
-	if got := try(t, "", "start", "o", "--queue", "runs", "--queue-key", "acme"); got.code != cli.ExitOK {
+	if got := try(t, "", "start", "o", "--queue", "runs", "--queue-key", "acme", "--priority", "-7"); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
-	if got := (<-hub.started).Queue; got == nil || *got != (history.QueueEntry{Queue: "runs", Key: "acme"}) {
+	if got := (<-hub.started).Queue; got == nil || *got != (history.QueueEntry{Queue: "runs", Key: "acme", Priority: -7}) {
 		t.Errorf("started in %+v", got)
 	}
 	for _, c := range []struct {
@@ -53,6 +53,8 @@ func TestStartInQueue(t *testing.T) {
 		{"start o --queue runs --queue-key full", "reprise queue show runs --key=full", cli.ExitRefused},
 		{"start o --queue unknown", "reprise queue set unknown --per-key N", cli.ExitRefused},
 		{"start o --queue-key acme", "--queue-key needs --queue", cli.ExitUsage},
+		{"start o --priority 1", "--priority needs --queue", cli.ExitUsage},
+		{"start o --queue runs --priority 101", "from -100 to 100", cli.ExitUsage},
 		{"start o --queue=", "--queue: ", cli.ExitUsage},
 		{"schedule create s --every 1h --start o --queue runs --tag reprise.queue=other", "do not go together", cli.ExitUsage},
 	} {

@@ -117,6 +117,9 @@ func entityFields(body history.Body) map[string]any {
 func withQueue(fields map[string]any, e *history.QueueEntry) map[string]any {
 	if e != nil {
 		fields["queue"], fields["queueKey"] = e.Queue, e.Key
+		if e.Priority != 0 {
+			fields["priority"] = e.Priority
+		}
 	}
 	return fields
 }

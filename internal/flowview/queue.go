@@ -73,12 +73,16 @@ func QueueSettings(q history.QueueState, key history.QueueSettings) []Setting {
 	if q.Declared != nil {
 		code = *q.Declared
 	}
-	return []Setting{
+	all := []Setting{
 		setting("Per key", Limit, code.PerKey, q.Set.PerKey, key.PerKey),
 		setting("In all", Limit, code.InAll, q.Set.InAll, nil),
 		setting("Max waiting", Limit, code.MaxWaiting, q.Set.MaxWaiting, key.MaxWaiting),
 		{"When full", q.Limits.WhenFull.String(), ""},
 	}
+	if code.FreeWhileWaiting {
+		all = append(all, Setting{"While waiting", "a run frees its place", ""})
+	}
+	return all
 }
 
 // QueueStatus returns "paused", "undeclared", "full" or "open".
@@ -118,6 +122,19 @@ func RunNote(r history.QueuedRun) string {
 		return "canceled for a newer run"
 	case r.Returning:
 		return "returns, so it goes first"
+	case r.Priority != 0:
+		return fmt.Sprint("priority ", r.Priority)
 	}
 	return ""
+}
+
+// QueueOfRun returns the queue of a run, with its key and its priority if it has them.
+func QueueOfRun(queue, key string, priority int) string {
+	if key != "" {
+		queue += fmt.Sprintf(", key %q", key)
+	}
+	if priority != 0 {
+		queue += fmt.Sprint(", priority ", priority)
+	}
+	return queue
 }

@@ -66,6 +66,7 @@ var errFlooded = errors.New("an orchestration in a critical section signals a fu
 func (bp *backpressure) check(in *loadedInstance, decided []history.Event) error {
 	for _, e := range decided {
 		var to history.InstanceID
+		var child *history.SubOrchestrationInstanceCreated
 		detached := false
 		switch body := e.Body.(type) {
 		case *history.EntityOperationSignaled:
@@ -75,9 +76,9 @@ func (bp *backpressure) check(in *loadedInstance, decided []history.Event) error
 			}
 		case *history.EventSent:
 			start, _ := partition.StartOfEvent(e) // the decision is valid
-			to, detached = body.Instance, start != nil
+			to, detached, child = body.Instance, start != nil, start
 		case *history.SubOrchestrationInstanceCreated:
-			to, detached = body.Instance, body.Detached
+			to, detached, child = body.Instance, body.Detached, body
 		case *history.SubOrchestrationInstanceCanceled:
 			if to = body.Instance; to == "" {
 				continue
@@ -86,6 +87,9 @@ func (bp *backpressure) check(in *loadedInstance, decided []history.Event) error
 			to = body.Target
 		default:
 			continue
+		}
+		if child != nil && partition.QueueOfChild(child).NeedsPriorityLevel() && bp.cfg.formatLevel() < history.PriorityLevel {
+			return &noRoomError{partition.BelowLevel, "it starts a run with a priority, or in a queue with FreeWhileWaiting; upgrade all nodes of the cluster"}
 		}
 		if err := bp.checkLane(bp.partitionOf(api.InstanceRef{Hub: in.ref.Hub, ID: to}), detached); err != nil {
 			return err

@@ -76,6 +76,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	}
 	rd.addQueue(&cs, rec)
 	cs.addNamed(history.WaitsForUpdate, rec.Updates, rec.HandlesSince) // last: lists show the first cause, and a handler holds nothing up
+	cs.markIdle(rec.Place)
 	in.Causes = cs.all
 	for _, c := range cs.all {
 		in.Waiting = append(in.Waiting, c.String())
@@ -152,7 +153,7 @@ func (cs *causes) addParked(rec *partition.Record) {
 		_, c.Target, _ = strings.Cut(rec.Parked.Name, "/") // see [entityName]; lanes have no target
 		if rec.Parked.LacksMemory() {
 			c.State = history.MemoryTooSmall
-		} else if rec.Parked.Name == partition.BelowLevel { // by an older release, and not tried since
+		} else if rec.Parked.Name == partition.BelowLevel {
 			c.State = history.NeedsUpgrade
 		}
 	case partition.Stuck:

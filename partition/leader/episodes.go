@@ -155,6 +155,9 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 	if err := ep.instances.loadInbox(in); err != nil {
 		return err
 	}
+	if in.record.Place.IsIdle() && in.needsTurn() {
+		return ep.wakeIdle(in)
+	}
 	parked, err := ep.parking.parkOversized(in)
 	switch {
 	case err != nil:
@@ -164,10 +167,11 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 	case in.entity != nil:
 		return ep.entities.startNext(in, line)
 	case len(in.messages) == 0 && !in.extraTurn:
-		ep.afterQueries(in)
+		defer ep.afterQueries(in)
+		return ep.freeIfIdle(in)
 	case in.onlyDeferred():
 		defer ep.afterQueries(in)
-		return ep.instances.store(in)
+		return errors.Join(ep.instances.store(in), ep.freeIfIdle(in))
 	case in.beforeLocal() && in.unapplied > 0:
 		in.wantsTurn = true // it is queued again when its last turn is applied
 	case ep.workerLines.mustWait(line, in):
@@ -568,6 +572,6 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 			return err
 		}
 	}
-	ep.instances.continueWithRest(in)
-	return nil
+	defer ep.instances.continueWithRest(in)
+	return ep.freeIfIdle(in)
 }

@@ -26,6 +26,7 @@ type parking struct {
 
 	scans           []parkedScan // still to be done, one after the other
 	bindingsChanges uint64       // how often the bindings have changed
+	belowLevel      bool         // an instance was parked until the format level rises
 	// oversized are the instances whose turns ended earlier leaderships.
 	oversized map[api.InstanceRef]*OversizedError
 }
@@ -71,6 +72,7 @@ func (pk *parking) park(in *loadedInstance, cause partition.ParkCause, text stri
 
 // parkUntilRoom parks an instance until there is room for the messages that it sends.
 func (pk *parking) parkUntilRoom(in *loadedInstance, e *noRoomError) error {
+	pk.belowLevel = pk.belowLevel || e.name == partition.BelowLevel
 	return pk.parkAs(in, partition.Parked{Cause: partition.NoRoom, Name: e.name, Reason: e.reason}, nil)
 }
 
@@ -285,6 +287,13 @@ func (pk *parking) scanWaitingForRoom(name string, scan parkedScan, from []byte)
 
 // due: few instances are tried again at a time, so that others need not wait behind them.
 func (pk *parking) due() time.Duration {
+	if pk.belowLevel && pk.cfg.formatLevel() >= history.NewestLevel {
+		pk.belowLevel = false
+		pk.scanWaitingForRoom(partition.BelowLevel, parkedScan{}, nil)
+	}
+	if len(pk.scans) == 0 && pk.belowLevel {
+		return pk.uptime + time.Second // nothing tells the loop of a new level
+	}
 	if len(pk.scans) == 0 || pk.instances.manyRest() {
 		return never
 	}

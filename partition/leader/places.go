@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
@@ -159,7 +160,7 @@ func (dl *delivery) deliverQueueMessage(in *loadedInstance, body *history.QueueM
 		m.Event.Body = &history.ExecutionCancelRequested{Reason: fmt.Sprintf("a newer run needs its place in queue %q", body.Entry.Queue)}
 		return dl.postCancel(in, m)
 	case body.Op == history.QueueGrant && waits:
-		p.Age = body.Age
+		p.Age, p.Frees = body.Age, body.Frees
 		err = dl.episodes.takePlace(in)
 	case body.Op == history.QueueAccept && waits && p.Age != body.Age:
 		p.Age = body.Age
@@ -195,7 +196,7 @@ func (ep *episodes) takePlace(in *loadedInstance) error {
 	if err := ep.runOn(in, fx); err != nil {
 		return err
 	}
-	return ep.activities.recovery.release(in)
+	return errors.Join(ep.activities.recovery.release(in), ep.freeIfIdle(in))
 }
 
 // timeOutInQueue cancels a run whose deadline has passed before it had a place.
@@ -208,6 +209,6 @@ func (ep *episodes) timeOutInQueue(in *loadedInstance) error {
 // addPlace adds the wait for a place. Only the owner of the queue knows more.
 func (cs *causes) addPlace(p *partition.Place) {
 	if p.Waits() {
-		cs.add(history.Cause{Kind: history.WaitsForQueue, Target: p.Entry.Queue, Since: p.Since, Queue: &history.QueuePosition{Key: p.Entry.Key}})
+		cs.add(history.Cause{Kind: history.WaitsForQueue, Target: p.Entry.Queue, Since: p.Since, Queue: &history.QueuePosition{Key: p.Entry.Key, Priority: p.Entry.Priority}})
 	}
 }

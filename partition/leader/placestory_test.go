@@ -1,23 +1,30 @@
 package leader
 
 import (
+	"cmp"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
 
-// queueOf reads QUEUE.KEY.PLACES, with ".refuse" or ".evict" for a full key. Without PLACES, only the name is known.
+// queueOf reads QUEUE.KEY.PLACES, with ".refuse", ".evict" or ".evict-all" for a full key. Without PLACES, only the name
+// is known. A "+" at the end stands for FreeWhileWaiting, and "^N" behind that for a priority.
 func queueOf(text string) *history.QueueEntry {
 	if text == "" {
 		return nil
 	}
+	text, priority, _ := strings.Cut(text, "^")
+	text, frees := strings.CutSuffix(text, "+")
 	parts := strings.Split(text, ".")
-	e := &history.QueueEntry{Queue: parts[0], Key: parts[1]}
+	e := &history.QueueEntry{Queue: parts[0], Key: parts[1], Priority: number0(priority)}
 	if len(parts) > 2 {
-		e.Limits = &history.QueueLimits{PerKey: number(parts[2])}
+		e.Limits = &history.QueueLimits{PerKey: number(parts[2]), FreeWhileWaiting: frees}
 	}
 	if len(parts) > 3 {
-		e.Limits.WhenFull = map[string]history.WhenFull{"refuse": history.FullRefuses, "evict": history.FullCancelsOldest}[parts[3]]
+		e.Limits.WhenFull = map[string]history.WhenFull{
+			"refuse": history.FullRefuses, "evict": history.FullCancelsOldest, "evict-all": history.FullCancelsWithoutPlace,
+		}[parts[3]]
 	}
 	return e
 }
@@ -52,6 +59,30 @@ func stepAside(s *seen, arg string) []history.Body {
 		return all
 	}
 	return append(all, done("back"))
+}
+
+// approval waits for an event, with a deadline of one minute. Then it calls an activity. The argument "busy" makes it call
+// one during the wait, too.
+func approval(s *seen, arg string) []history.Body {
+	all := []history.Body{&history.TimerCreated{FireAt: cmp.Or(s.began[0], s.now).Add(time.Minute)}}
+	if arg == "busy" {
+		all = append(all, &history.TaskScheduled{Name: "step"})
+	}
+	if s.cancel != nil {
+		return append(all, &history.ExecutionCompleted{Status: history.Canceled})
+	}
+	if s.awaits = len(s.raised) == 0 && s.ended[0] == nil; s.awaits {
+		return all
+	}
+	s.took = len(s.raised)
+	if all = append(all, &history.TaskScheduled{Name: "step"}); s.ended[int32(len(all)-1)] == nil {
+		return all
+	}
+	result, end := outcomeOf(s.ended[int32(len(all)-1)])
+	if end == nil {
+		end = done(result)
+	}
+	return append(all, end)
 }
 
 // farGrant is the grant of a queue in another partition, for a run that has asked in message number ticket of its lane.

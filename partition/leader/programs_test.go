@@ -64,6 +64,7 @@ var programs = map[string]program{
 	"with":    with,
 	"queued":  queuedChild,
 	"aside":   stepAside,
+	"approve": approval,
 }
 
 // replay runs a program over all events and returns what it decides in this episode.

@@ -122,6 +122,9 @@ func (ep *episodes) startQueries(in *loadedInstance) bool {
 	}
 	hasNoTurns := in.record.Status.Ended() || in.record.IsHeld() || in.record.StartArmed
 	switch {
+	case in.record.Place.IsWaking() && !in.record.IsSuspended(): // they must see the messages that have woken it
+		in.queriesFirst = false
+		return true // the grant, or its end, queues the instance again
 	case !hasNoTurns && (!in.queriesFirst || in.record.Episodes == 0 || in.paused() && in.justPaused) && (len(in.messages) > 0 || in.record.Stored > 0):
 		in.queriesFirst, in.wantsTurn = true, true
 		return false

@@ -35,7 +35,9 @@ func (ep *episodes) recordTurn(in *loadedInstance, t partition.Turn, taken []*me
 	if !t.Episode.Paused() {
 		in.noteTimers()
 	}
-	in.deferQueries()
+	if in.deferQueries(); t.ByServer && len(in.queries) > 0 {
+		ep.instances.queue(in)
+	}
 	ep.heldEvents.release(in.ref)
 	ep.state.open.noteTurn(in.ref, ep.state.open.size()-before)
 	if pending && in.record.Status != history.Pending || fx.Ended {

@@ -20,6 +20,7 @@ export interface StartOptions<In = unknown> extends MessageOptions {
   version?: string;
   queue?: string;
   queueKey?: string;
+  priority?: number;
   /** Starts the next run if the instance has completed. Otherwise an ended instance gives the reason "ended". */
   replaceCompleted?: boolean;
   /** Refuses the call, with the reason "other-orchestrator", if a run of another orchestrator has the ID. A descriptor implies it. */
@@ -59,10 +60,10 @@ export class Client extends TaskHubGrpcClient {
     data: NoInfer<T>,
     options: StartOptions<NoInfer<In>> = {},
   ): Promise<void> {
-    const { input, version = this.#defaultVersion, queue, queueKey, replaceCompleted, startOnce = typeof orchestrator !== "string" } = options;
+    const { input, version = this.#defaultVersion, queue, queueKey, priority, replaceCompleted, startOnce = typeof orchestrator !== "string" } = options;
     await this.#connection.send({
       path: [startOnce ? "startOnce" : "orchestrators", nameOf(orchestrator), idSegment(id), "raiseEvent", nameOf(event)],
-      query: { input: JSON.stringify(input), version, queue, queueKey, replaceExisting: replaceCompleted ? "Completed" : undefined },
+      query: { input: JSON.stringify(input), version, queue, queueKey, priority: priority?.toString(), replaceExisting: replaceCompleted ? "Completed" : undefined },
       ...message(data, options),
     });
   }

@@ -50,9 +50,9 @@ export interface ActivityOptions extends CallOptions {
   envelope?: boolean;
 }
 
-/** Returns the tags that put a start or a sub-orchestration into a queue. */
-export function inQueue(queue: string, key = ""): Record<string, string> {
-  return { "reprise.queue": queue, "reprise.queue-key": key };
+/** Returns the tags that put a start or a sub-orchestration into a queue. A higher priority, up to 100, goes first. */
+export function inQueue(queue: string, key = "", priority = 0): Record<string, string> {
+  return { "reprise.queue": queue, "reprise.queue-key": key, ...(priority === 0 ? {} : { "reprise.queue-priority": String(priority) }) };
 }
 
 /** Returns the tags that set the options of a call: maxBackoff becomes reprise.max-backoff. */

@@ -15,6 +15,7 @@ export interface RunOptions {
   version?: string;
   queue?: string;
   queueKey?: string;
+  priority?: number;
   signal?: AbortSignal;
 }
 
@@ -50,17 +51,18 @@ export class Runs {
     this.#stub = (client as unknown as { _stub: TaskHubSidecarServiceClient })._stub;
   }
 
-  async start(name: string, id: string, input: unknown, { join, version, queue, queueKey, signal }: RunOptions): Promise<void> {
+  async start(name: string, id: string, input: unknown, { join, version, queue, queueKey, priority, signal }: RunOptions): Promise<void> {
     if (!id) throw new TypeError(`start "${name}": the ID is empty`);
+    if (priority !== undefined && queue === undefined) throw new TypeError(`start "${name}": priority needs queue`);
     if (queueKey !== undefined && queue === undefined) throw new TypeError(`start "${name}": queueKey needs queue`);
     const body = input === undefined ? "" : JSON.stringify(input);
-    if (join) return this.#connection.send({ path: ["startOnce", name, idSegment(id)], query: { version, queue, queueKey }, body, signal });
+    if (join) return this.#connection.send({ path: ["startOnce", name, idSegment(id)], query: { version, queue, queueKey, priority: priority?.toString() }, body, signal });
 
     const request = new pb.CreateInstanceRequest().setName(name).setInstanceid(id);
     request.setOrchestrationidreusepolicy(new pb.OrchestrationIdReusePolicy()); // an empty one replaces nothing
     if (body) request.setInput(getStringValue(body));
     if (version) request.setVersion(getStringValue(version));
-    for (const [tag, value] of Object.entries(queue === undefined ? {} : inQueue(queue, queueKey))) request.getTagsMap().set(tag, value);
+    for (const [tag, value] of Object.entries(queue === undefined ? {} : inQueue(queue, queueKey, priority))) request.getTagsMap().set(tag, value);
     await this.#startOnce(request, signal);
   }
 

@@ -67,8 +67,8 @@ func newRun(c api.Call, id history.InstanceID, r api.NewRun) (req api.StartReque
 		return req, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	case r.Name == "":
 		return req, fmt.Errorf("%w: the name of the orchestration is empty", api.ErrInvalid)
-	case r.Queue == "" && (r.QueueKey != "" || r.QueueLimits != nil):
-		return req, fmt.Errorf("%w: queueKey and queueLimits need queue", api.ErrInvalid)
+	case r.Queue == "" && (r.QueueKey != "" || r.QueueLimits != nil || r.Priority != 0):
+		return req, fmt.Errorf("%w: queueKey, queueLimits and priority need queue", api.ErrInvalid)
 	case r.Delay < 0 || r.Delay > 0 && !r.StartAt.IsZero():
 		return req, fmt.Errorf("%w: want either startAt or a delay that is not negative", api.ErrInvalid)
 	}
@@ -81,7 +81,7 @@ func newRun(c api.Call, id history.InstanceID, r api.NewRun) (req api.StartReque
 		req.ScheduledStart = time.Now().UTC().Add(time.Duration(r.Delay))
 	}
 	if r.Queue != "" {
-		req.Queue = &history.QueueEntry{Queue: r.Queue, Key: r.QueueKey, Limits: r.QueueLimits}
+		req.Queue = &history.QueueEntry{Queue: r.Queue, Key: r.QueueKey, Limits: r.QueueLimits, Priority: r.Priority}
 	}
 	for _, status := range r.ReplaceExisting {
 		req.Reuse[status] = api.ReuseReplace

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/decision"
@@ -56,6 +57,9 @@ func (fl *Flow) ChangeQueue(ctx context.Context, hub history.TaskHub, c history.
 	if fl.layouts.Hub(hub).Deleted {
 		return history.QueueState{}, fmt.Errorf("%w: task hub %q is being deleted", api.ErrInvalid, hub)
 	}
+	if err := checkPriorityLevel(&history.QueueEntry{Limits: c.Declared}, fl.layouts.FormatLevel()); err != nil {
+		return history.QueueState{}, err
+	}
 	return route.ChangeQueue.Invoke(ctx, fl.router, api.ChangeQueueRequest{Hub: hub, Change: c, Identity: who})
 }
 
@@ -65,15 +69,23 @@ func (fl *Flow) hasNoQueues(ctx context.Context, hub history.TaskHub) bool {
 	return err == nil && len(queues) == 0
 }
 
-func checkQueueEntry(entry *history.QueueEntry) error {
+// checkQueueEntry returns why a cluster with a format level cannot start a run with the entry.
+func checkQueueEntry(entry *history.QueueEntry, level int) error {
 	if err := entry.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
+	}
+	return checkPriorityLevel(entry, level)
+}
+
+func checkPriorityLevel(entry *history.QueueEntry, level int) error {
+	if entry.NeedsPriorityLevel() && level < history.PriorityLevel {
+		return fmt.Errorf("%w before a run can have a priority, or a queue FreeWhileWaiting", local.ErrNeedsUpgrade)
 	}
 	return nil
 }
 
 // checkScheduleQueue checks the tags of a schedule, and the queue that they name.
-func checkScheduleQueue(spec *schedule.Spec) error {
+func checkScheduleQueue(spec *schedule.Spec, level int) error {
 	if err := cmp.Or(decision.CheckQueueTags(spec.Tags), decision.CheckInstanceTags(spec.Tags)); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
@@ -84,5 +96,5 @@ func checkScheduleQueue(spec *schedule.Spec) error {
 	case spec.Target.Orchestration == "":
 		return fmt.Errorf("%w: the schedule signals an entity, and only orchestrations can wait in a queue", api.ErrInvalid)
 	}
-	return checkQueueEntry(entry)
+	return checkQueueEntry(entry, level)
 }

@@ -186,7 +186,7 @@ func (rs *Runs) admitQueued(ctx context.Context, req *api.StartRequest) error {
 	if err := decision.CheckQueueTags(req.Tags); err != nil && req.Queue == nil { // a restart has the queue of its run
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	if err := checkQueueEntry(entry); err != nil {
+	if err := checkQueueEntry(entry, rs.layouts.FormatLevel()); err != nil {
 		return err
 	}
 	declares := func(q reprise.Queue) bool { return q.Name() == entry.Queue }

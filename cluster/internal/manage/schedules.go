@@ -93,7 +93,7 @@ func (fl *Flow) ChangeSchedule(ctx context.Context, hub history.TaskHub, name st
 func (fl *Flow) sendToSchedule(ctx context.Context, signal api.SignalRequest, s *schedule.State, c schedule.Command) (_ schedule.Answer, err error) {
 	name, _ := schedule.NameOf(signal.Entity.ID)
 	exists := s.Exists()
-	if c.Spec, err = admitSpec(c, s); err != nil {
+	if c.Spec, err = admitSpec(c, s, fl.layouts.FormatLevel()); err != nil {
 		return schedule.Answer{}, err
 	}
 	if c.Action == schedule.Backfill && c.DryRun {
@@ -130,12 +130,12 @@ func checkCommand(name string, c schedule.Command) error {
 }
 
 // admitSpec returns the spec of a command in a form that all nodes read alike. stored is the schedule so far.
-func admitSpec(c schedule.Command, stored *schedule.State) (*schedule.Spec, error) {
+func admitSpec(c schedule.Command, stored *schedule.State, level int) (*schedule.Spec, error) {
 	if !c.Action.Creates() {
 		return c.Spec, nil
 	}
 	spec := *c.Spec
-	if err := checkScheduleQueue(&spec); err != nil {
+	if err := checkScheduleQueue(&spec, level); err != nil {
 		return nil, err
 	}
 	if err := cron.CheckZone(spec.Zone); err != nil && spec.Zone != stored.Spec.Zone {

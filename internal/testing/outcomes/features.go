@@ -159,6 +159,7 @@ const (
 	Repeated Feature = "Repeated" // it has a message ID, and is sent again at once and after the end
 	TakenID  Feature = "TakenID"  // the start fails, because its ID is taken
 	Aside    Feature = "Aside"    // the run waits in WithoutPlace
+	Urgent   Feature = "Urgent"   // the run has a higher priority
 	Deadline Feature = "Deadline" // the code waits with WithTimeout
 	Resumes  Feature = "Resumes"  // the activity keeps its items at heartbeats
 	Timed    Feature = "Timed"    // it has a start time
@@ -186,6 +187,7 @@ const (
 	Belated        Feature = "Belated"     // the repairs come when all runs have ended
 	RefuseWhenFull Feature = "RefuseWhenFull"
 	TwoPlaces      Feature = "TwoPlaces"
+	Frees          Feature = "Frees"  // the queue has FreeWhileWaiting, and a run that is Aside waits for an event instead
 	Untidy         Feature = "Untidy" // the loop does not cancel the waits that have lost
 	Racing         Feature = "Racing" // it uses Race instead of First
 	Bursts         Feature = "Bursts"
@@ -357,7 +359,7 @@ var catalog = []struct {
 	{role: inScene, percent: 100, all: features{Start, Write, Raise}},
 	{role: inScene, percent: 75, all: features{RunAndRaise, RunAndUpdate, AtEnd, AfterEnd, Deadline, Resumes, Lingers, Tidies, Belated, CancelOldest}},
 	{role: inScene, percent: 50, all: features{ByParent, ByEntity, ByOutbox, Repeated, TakenID, Aside, Polls, CancelAside, RefuseWhenFull}},
-	{role: inScene, percent: 50, all: features{Timed, Blank, Queried, Purged, TwoPlaces}},
+	{role: inScene, percent: 50, all: features{Timed, Blank, Queried, Purged, TwoPlaces, Urgent, Frees}},
 	{role: inScene, percent: 25, all: features{RelayDies}},
 
 	// These take much processor time.
@@ -423,9 +425,9 @@ var catalog = []struct {
 // Earlier options are chosen more often.
 var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Chat: {features{RunAndRaise, Raise, RunAndUpdate, Signal}, features{AtEnd, Repeated, Queried, Blank, AfterEnd, Purged, ByParent, ByEntity, ByOutbox, Slow, Down},
-		features{Lingers, Tidies, Continue, RelayDies, Polls, Queued, ByParent, ByOutbox, Saves}, features{Rewind}},
-	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, Timed, AfterEnd, Aside, Purged, Down, TakenID, ByParent, ByEntity, ByOutbox},
-		features{CancelOldest, RefuseWhenFull, TwoPlaces, RelayDies, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
+		features{Lingers, Tidies, Continue, RelayDies, Polls, Queued, ByParent, ByOutbox, Saves, Frees}, features{Rewind}},
+	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, Timed, AfterEnd, Aside, Urgent, Purged, Down, TakenID, ByParent, ByEntity, ByOutbox},
+		features{CancelOldest, RefuseWhenFull, TwoPlaces, Frees, RelayDies, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
 	Ballot:    {features{Grant, Claim, Revoke, Claim}, features{Slow, Stubborn, Stalled, AtEnd}, features{Untidy, Racing}, nil},
 	Transfers: {features{Start, Signal}, features{Slow, Within, Deadline}, nil, nil},
 	Rush:      {features{Start}, features{Busy}, features{Bursts}, nil},

@@ -14,20 +14,26 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-var contender = reprise.NewOrchestrator[string, none]("contender")
+var (
+	contender = reprise.NewOrchestrator[string, none]("contender")
+	neverSent = reprise.NewEvent[none]("neverSent")
+)
 
 // lineOf returns the queue of a scene. Its key is the name of the program.
 func lineOf(p Program) reprise.Queue {
-	n, limit := fmt.Sprint(p.places()), reprise.PerKey(p.places())
+	n, limits := fmt.Sprint(p.places()), []reprise.QueueOption{reprise.PerKey(p.places())}
+	if p.has(Frees) {
+		n, limits = n+"frees", append(limits, reprise.FreeWhileWaiting())
+	}
 	switch {
 	case p.has(CancelAside):
-		return reprise.NewQueue("only"+n, limit, reprise.CancelWithoutPlace())
+		return reprise.NewQueue("only"+n, append(limits, reprise.CancelWithoutPlace())...)
 	case p.has(CancelOldest):
-		return reprise.NewQueue("newest"+n, limit, reprise.CancelOldest())
+		return reprise.NewQueue("newest"+n, append(limits, reprise.CancelOldest())...)
 	case p.has(RefuseWhenFull):
-		return reprise.NewQueue("first"+n, limit, reprise.RefuseWhenFull())
+		return reprise.NewQueue("first"+n, append(limits, reprise.RefuseWhenFull())...)
 	}
-	return reprise.NewQueue("line"+n, limit)
+	return reprise.NewQueue("line"+n, limits...)
 }
 
 func (p Program) places() int {
@@ -35,6 +41,13 @@ func (p Program) places() int {
 		return 2
 	}
 	return 1
+}
+
+func (s Step) priority() int32 {
+	if s.has(Urgent) {
+		return 10
+	}
+	return 0
 }
 
 // contend calls a service when it begins, and again before it ends.
@@ -52,7 +65,11 @@ func (c code) contend(o *reprise.Orchestration, path string) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.has(Aside) {
+	if s.has(Aside) && c.order(path).program.has(Frees) {
+		if _, err = reprise.WithTimeout(o, lag, neverSent.Receive(o)); errors.Is(err, reprise.ErrTimeout) {
+			err = nil
+		}
+	} else if s.has(Aside) {
 		o.WithoutPlace(func() { err = o.Sleep(lag) })
 	} else {
 		err = o.Sleep(lag / 2)
@@ -126,6 +143,8 @@ func (j judge) line() {
 			j.complain(newestWins, "%s is canceled, and %d starts are newer", s.Path, newer)
 		case passed >= places:
 			j.complain(laterIsLater, "%d older runs made requests after %s had begun", passed, s.Path)
+		case slices.ContainsFunc(j.sent, func(t sending) bool { return j.passesUrgent(s, t) }):
+			j.complain(laterIsLater, "%s has begun while an urgent run waited", s.Path)
 		case effects > 2 && !repaired && !(s.by == ByParent && s.has(Retry)):
 			j.complain(callActsOnce, "the two calls of %s had %d effects", s.Path, effects)
 		}
@@ -154,11 +173,15 @@ func (s Step) forced() bool {
 
 // outlasts reports whether an older run has used its place after a newer one has begun.
 func (j judge) outlasts(older, newer sending) bool {
-	began := slices.IndexFunc(j.requests, func(q request) bool { return q.Path == newer.Path })
+	began := j.firstRequest(newer)
 	if began < 0 {
 		return false
 	}
 	mayReturn := !j.program.has(CancelOldest, CancelAside) || !j.filledAfter(older)
+	if first := j.firstRequest(older); first > began && (newer.priority() > older.priority() || newer.priority() < older.priority() && j.endsStreak(began)) &&
+		(mayReturn || j.program.places() > 1) {
+		return false
+	}
 	for _, q := range j.requests[began:] {
 		switch {
 		case q.Path != older.Path:
@@ -170,6 +193,27 @@ func (j judge) outlasts(older, newer sending) bool {
 		}
 	}
 	return false
+}
+
+// firstRequest returns the index of the first request of a run, or -1.
+func (j judge) firstRequest(s sending) int {
+	return slices.IndexFunc(j.requests, func(q request) bool { return q.Path == s.Path })
+}
+
+// endsStreak reports whether urgent runs may have got four places before a request. Then a lower priority gets the next.
+func (j judge) endsStreak(before int) bool {
+	begun := count(j.requests[:before], func(q request) bool { return q.After == "" && j.steps[q.Path].has(Urgent) })
+	return begun+count(j.sent, func(s sending) bool { return s.has(Urgent) && s.forced() }) >= 4
+}
+
+// passesUrgent reports whether a plain run has got the only place, although an urgent one stood in line while a third had it.
+func (j judge) passesUrgent(plain, urgent sending) bool {
+	began := j.firstRequest(plain)
+	if j.program.places() > 1 || j.life() > 0 || plain.has(Urgent) || !urgent.has(Urgent) || urgent.has(Timed) || urgent.by != "" || urgent.err != nil ||
+		began < 0 || j.firstRequest(urgent) < began || j.endsStreak(began) {
+		return false
+	}
+	return slices.ContainsFunc(j.requests[:began], func(q request) bool { return q.from.After(urgent.to) && q.attempt == 1 && !j.steps[q.Path].forced() })
 }
 
 // filledAfter reports whether newer runs than that of s were seen in all places at once.

@@ -220,7 +220,7 @@ func (o *order) startOf(s sending) (reprise.Orchestrator[string, none], string, 
 		if s.has(TakenID) {
 			id = reprise.InstanceID(o.name)
 		}
-		opts := []client.StartOption{client.WithID(id), client.InQueue(lineOf(o.program), o.name)}
+		opts := []client.StartOption{client.WithID(id), client.InQueue(lineOf(o.program), o.name), client.WithPriority(int(s.priority()))}
 		if s.has(Timed) {
 			opts = append(opts, client.WithStartAt(s.from))
 		}
@@ -323,7 +323,7 @@ func (c code) forward(from reprise.Sender, paths []string) (children []reprise.F
 		d, in, _ := o.startOf(sending{Step: s})
 		opts := []reprise.ChildOption{reprise.ChildID(reprise.InstanceID(in))}
 		if o.program.has(Line, Queued) {
-			opts = append(opts, reprise.InQueue(lineOf(o.program), o.name))
+			opts = append(opts, reprise.InQueue(lineOf(o.program), o.name), reprise.Priority(s.priority()))
 		}
 		switch parent, ok := from.(*reprise.Orchestration); {
 		case s.Do == Raise:

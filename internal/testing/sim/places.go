@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/valuewatch"
 	"github.com/reprise-run/reprise/internal/valuefiles"
@@ -60,6 +61,7 @@ type placeReport struct {
 	epoch    uint64
 	runs     map[history.InstanceID]*partition.Record
 	owned    map[seat]string // an H for each place, then a W for each wait
+	ranks    map[seat]int    // the priorities of the waits
 	sent     []sentSeat
 	received map[uint32]uint64 // by partition
 }
@@ -142,7 +144,7 @@ func (w *placeWatch) checkReported(p uint32) error {
 }
 
 func readPlaces(state reader, p, partitions uint32) (*placeReport, error) {
-	r := &placeReport{runs: map[history.InstanceID]*partition.Record{}, owned: map[seat]string{}, received: map[uint32]uint64{}}
+	r := &placeReport{runs: map[history.InstanceID]*partition.Record{}, owned: map[seat]string{}, ranks: map[seat]int{}, received: map[uint32]uint64{}}
 	for n := range queuedRuns {
 		ref := queuedRef(n)
 		rec, err := partition.ReadRecord(state, partition.NewAddress(p, ref.Hub, ref.ID))
@@ -166,6 +168,7 @@ func readPlaces(state reader, p, partitions uint32) (*placeReport, error) {
 			}
 			for _, run := range d.Waiters {
 				r.owned[seat{q.Name(), key, run.Instance}] += "W"
+				r.ranks[seat{q.Name(), key, run.Instance}] = run.Priority
 			}
 		}
 	}
@@ -237,9 +240,11 @@ func isDamageOf(path string, err error) bool {
 // on its way, and no run is ever admitted without a place.
 func (w *placeWatch) flaw() string {
 	owned, claimed, underWay := map[seat]string{}, map[seat]string{}, map[seat]bool{}
+	ranks, wanted := map[seat]int{}, map[seat]int{}
 	inKey, inQueue := map[seat]int{}, map[string]int{}
 	for from, r := range w.reports {
 		maps.Copy(owned, r.owned)
+		maps.Copy(ranks, r.ranks)
 		for _, m := range r.sent {
 			underWay[m.seat] = underWay[m.seat] || m.number > w.reports[m.to].received[from]
 		}
@@ -248,15 +253,15 @@ func (w *placeWatch) flaw() string {
 				return fmt.Sprintf("%s is in no queue: %v", id, rec)
 			}
 			s := seat{rec.Place.Entry.Queue, rec.Place.Entry.Key, id}
-			switch open := !rec.Status.Ended(); {
-			case open == (rec.Place.State == partition.PlaceNone) && (!open || s.queue != simQueues[0].Name() && s.queue != simQueues[1].Name()):
-				return fmt.Sprintf("the place of %s does not fit its status: %v", id, rec)
+			switch why := misplaced(rec); {
+			case why != "":
+				return fmt.Sprintf("%s %s: %v", id, why, rec)
 			case rec.HasPlace():
 				claimed[s], w.admitted[ticket{s, rec.Place.Ticket}] = "H", true
 				inKey[seat{s.queue, s.key, ""}]++
 				inQueue[s.queue]++
 			case rec.Place.State != partition.PlaceNone:
-				claimed[s] = "W"
+				claimed[s], wanted[s] = "W", rec.Place.Entry.Priority
 			}
 		}
 	}
@@ -272,6 +277,27 @@ func (w *placeWatch) flaw() string {
 		if placeless := claimed[s] == "H" && (owned[s] == "" || owned[s][0] != 'H'); placeless || owned[s] != claimed[s] && !underWay[s] && !undecided {
 			return fmt.Sprintf("%s has %q in queue %s for %s, but the queue counts %q (H: holds a place, W: waits)", s.id, claimed[s], s.queue, s.key, owned[s])
 		}
+		if claimed[s] == "W" && owned[s] == "W" && !underWay[s] && ranks[s] != wanted[s] {
+			return fmt.Sprintf("%s has priority %d, but waits in queue %s with %d", s.id, wanted[s], s.queue, ranks[s])
+		}
+	}
+	return ""
+}
+
+// misplaced says why the place of a run does not fit what it does, or returns "".
+func misplaced(rec *partition.Record) string {
+	p, open := rec.Place, !rec.Status.Ended()
+	i := slices.IndexFunc(simQueues, func(q reprise.Queue) bool { return q.Name() == p.Entry.Queue })
+	frees, onlyWaits := simQueues[i].Limits().FreeWhileWaiting, len(rec.Awaits) > 0 && rec.Activities == 0
+	switch {
+	case open == (p.State == partition.PlaceNone) && (!open || i >= leavingQueues && !p.Idle):
+		return "has a place that does not fit its status"
+	case p.Idle && !(frees && onlyWaits):
+		return "is idle, but must have a place"
+	case p.Frees && rec.HasPlace() && onlyWaits && rec.Stored == 0 && rec.CancelRequested.IsZero() && !rec.IsParked() && !rec.IsClaiming():
+		return "keeps a place that it does not need"
+	case fmt.Sprint(p.Entry.Priority) != rec.Tags[rankTag]:
+		return "has lost its priority " + rec.Tags[rankTag]
 	}
 	return ""
 }

@@ -15,14 +15,21 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// simQueues are the queues of the simulation. Only the runs of the first two give their places up.
+// simQueues are the queues of the simulation. Only the runs of the first [leavingQueues] call WithoutPlace.
 var simQueues = []reprise.Queue{
 	reprise.NewQueue("sim.waits", reprise.PerKey(2), reprise.InAll(3)),
 	reprise.NewQueue("sim.newest", reprise.PerKey(1), reprise.CancelWithoutPlace()),
+	reprise.NewQueue("sim.frees", reprise.PerKey(1), reprise.InAll(1), reprise.FreeWhileWaiting()),
+	reprise.NewQueue("sim.freesnewest", reprise.PerKey(1), reprise.CancelWithoutPlace(), reprise.FreeWhileWaiting()),
 	reprise.NewQueue("sim.short", reprise.PerKey(1), reprise.MaxWaiting(2)),
 	reprise.NewQueue("sim.refuses", reprise.PerKey(1), reprise.RefuseWhenFull()),
 	reprise.NewQueue("sim.evicts", reprise.PerKey(1), reprise.CancelOldest()),
 }
+
+const leavingQueues = 3
+
+// rankTag has the priority with which a run was started, so that [placeWatch] can see whether it keeps it.
+const rankTag = "rank"
 
 var queueKeys = []string{"k0", "k1"}
 
@@ -39,30 +46,41 @@ func queuedRef(n int) api.InstanceRef {
 
 // stay is the input of a run in a queue.
 type stay struct {
-	Queue  int // in simQueues
-	Key    string
-	Nap    time.Duration
-	Leaves bool // it gives its place up for a while
-	Again  bool // it continues as new
-	Fails  bool
-	Child  int // only for its parent: the number of its ID
+	Queue    int // in simQueues
+	Key      string
+	Nap      time.Duration
+	Leaves   bool // it gives its place up for a while
+	Asks     bool // it waits for a knock, until a deadline
+	Priority int32
+	Again    bool // it continues as new
+	Fails    bool
+	Child    int // only for its parent: the number of its ID
 }
 
 var (
 	guest = reprise.NewOrchestrator[stay, reprise.None]("sim.guest")
 	usher = reprise.NewOrchestrator[stay, reprise.None]("sim.usher")
+	knock = reprise.NewEvent[reprise.None]("sim.knock")
 )
 
 func bindQueues(r *reprise.Registry) {
 	reprise.Bind(r, guest, runGuest)
 	reprise.Bind(r, usher, func(o *reprise.Orchestration, s stay) (reprise.None, error) {
-		return guest.Call(o, s, reprise.InQueue(simQueues[s.Queue], s.Key), reprise.ChildID(queuedRef(s.Child).ID))
+		return guest.Call(o, s, reprise.InQueue(simQueues[s.Queue], s.Key), reprise.ChildID(queuedRef(s.Child).ID),
+			reprise.Priority(s.Priority), reprise.ChildTags(s.tags()))
 	})
 }
+
+func (s stay) tags() map[string]string { return map[string]string{rankTag: fmt.Sprint(s.Priority)} }
 
 func runGuest(o *reprise.Orchestration, s stay) (none reprise.None, err error) {
 	if err = o.Sleep(s.Nap); err == nil && s.Leaves {
 		o.WithoutPlace(func() { err = o.Sleep(s.Nap) })
+	}
+	if err == nil && s.Asks {
+		if _, err = reprise.WithTimeout(o, 2*s.Nap, knock.Receive(o)); errors.Is(err, reprise.ErrTimeout) {
+			err = nil
+		}
 	}
 	if err == nil {
 		_, err = work.Call(o, job{Takes: 10 * time.Millisecond})
@@ -96,7 +114,7 @@ func (c *client) useQueues(ctx context.Context) {
 		who, send := c.identity(), c.queueRequest()
 		_, _ = c.ask(&who, func(ctx context.Context, node caller) error { // each outcome is allowed
 			err := send(ctx, node, who)
-			for _, final := range []error{api.ErrQueueFull, api.ErrNoQueue, api.ErrNotRewindable, api.ErrNotForkable} {
+			for _, final := range []error{api.ErrQueueFull, api.ErrNoQueue, api.ErrNotRewindable, api.ErrNotForkable, cluster.ErrNeedsUpgrade} {
 				if errors.Is(err, final) {
 					return nil
 				}
@@ -112,14 +130,16 @@ func (c *client) queueRequest() func(context.Context, caller, api.RequestIdentit
 		Queue: c.rng.IntN(len(simQueues)+1) % len(simQueues), Key: queueKeys[c.rng.IntN(len(queueKeys))], Nap: time.Duration(1+c.rng.IntN(8000)) * time.Millisecond,
 		Again: c.rng.IntN(5) == 0, Fails: c.rng.IntN(3) == 0, Child: clientRuns + c.rng.IntN(queuedRuns-clientRuns),
 	}
-	s.Leaves = s.Queue < 2 && c.rng.IntN(2) == 0
+	s.Leaves = s.Queue < leavingQueues && c.rng.IntN(2) == 0
+	s.Asks = simQueues[s.Queue].Limits().FreeWhileWaiting && c.rng.IntN(4) > 0
+	s.Priority = []int32{0, 0, 0, -100, 1, 100}[c.rng.IntN(6)]
 	input, err := json.Marshal(s)
 	if err != nil {
 		panic(err)
 	}
 	q, execution := simQueues[s.Queue], c.newExecution()
 	own, some := queuedRef(c.rng.IntN(clientRuns)), queuedRef(c.rng.IntN(queuedRuns))
-	entry := &history.QueueEntry{Queue: q.Name(), Key: s.Key}
+	entry := &history.QueueEntry{Queue: q.Name(), Key: s.Key, Priority: int(s.Priority)}
 	if c.rng.IntN(5) > 0 {
 		entry.Limits = new(q.Limits())
 	}
@@ -133,7 +153,7 @@ func (c *client) queueRequest() func(context.Context, caller, api.RequestIdentit
 	if change.Key == nil {
 		change.Declared = new(q.Limits()) // or the queue could lack its limit for all keys
 	}
-	n := c.rng.IntN(24)
+	n := c.rng.IntN(30)
 	forkAt := 3 + c.rng.Int64N(2) // the end of the first turn, under old rules and under new ones
 	return func(ctx context.Context, node caller, who api.RequestIdentity) (err error) {
 		execution = tried(execution)
@@ -155,8 +175,12 @@ func (c *client) queueRequest() func(context.Context, caller, api.RequestIdentit
 		case 11, 12, 13:
 			ref := api.InstanceRef{Hub: "sim", ID: history.InstanceID("usher-" + who.ID)}
 			_, err = node.StartInstance(ctx, api.StartRequest{Instance: ref, Name: usher.Name(), Input: input, Execution: execution, Identity: who})
+		case 14, 15, 16:
+			for _, ref := range []api.InstanceRef{own, some} {
+				err = node.Raise(ctx, api.RaiseRequest{Instance: ref, Name: knock.Name(), Identity: who})
+			}
 		default:
-			_, err = node.StartInstance(ctx, api.StartRequest{Instance: own, Name: guest.Name(), Input: input, Execution: execution, Identity: who, Queue: entry, Reuse: api.DefaultReuse()})
+			_, err = node.StartInstance(ctx, api.StartRequest{Instance: own, Name: guest.Name(), Input: input, Execution: execution, Identity: who, Tags: s.tags(), Queue: entry, Reuse: api.DefaultReuse()})
 		}
 		return err
 	}

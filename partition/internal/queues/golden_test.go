@@ -63,6 +63,17 @@ func TestGoldenDeclaredQueue(t *testing.T) {
 	compareRows(t, "testdata/declaredqueue.golden.txt", q.store.Store)
 }
 
+// TestGoldenPriorities fixes further forms of format level 8.
+func TestGoldenPriorities(t *testing.T) {
+	q := newTestQueue(t)
+	q.change(history.QueueChange{Declared: &history.QueueLimits{InAll: 1, FreeWhileWaiting: true}})
+	q.askWith("a-1^0", "a-2^0", "a-3^100", "a-4^-100", "b-1^-1")
+	q.release("a-1^0")
+	q.send("booked", history.QueueMessage{Op: history.QueueBook, Age: 9, Entry: history.QueueEntry{Priority: 3}})
+	q.check()
+	compareRows(t, "testdata/priorities.golden.txt", q.store.Store)
+}
+
 func compareRows(t *testing.T, golden string, s memrows.Store) {
 	datadriven.RunTest(t, golden, func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(s)) {

@@ -18,6 +18,7 @@ type modelRun struct {
 	id                        history.InstanceID
 	key                       string
 	number                    uint64
+	priority                  int
 	holds, returning, evicted bool
 }
 
@@ -30,6 +31,9 @@ type queueModel struct {
 	runs     []*modelRun                       // in the order of their asks; a holder in that of its grant
 	serial   uint64
 	seen     map[history.QueueOp]int
+	// priorities are those of new runs. streak counts for each key the last places that have passed a lower priority over.
+	priorities []int
+	streak     map[string]int
 }
 
 const wholeQueue = "*"
@@ -38,9 +42,13 @@ var modelKeys = []string{"", "a", "ab", "b"}
 
 func TestQueueModel(t *testing.T) {
 	seen := map[history.QueueOp]int{}
-	for seed := range dose.Of[uint64](16, 40) {
+	for seed := range dose.Of[uint64](32, 80) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &queueModel{testQueue: newTestQueue(t), rng: rand.New(rand.NewPCG(seed, 1)), set: map[string]*history.QueueSettings{}, seen: seen}
+			m.priorities, m.streak = []int{0}, map[string]int{}
+			if seed%2 == 1 {
+				m.priorities = []int{0, 0, -100, -1, 7, 100, 100}
+			}
 			for _, key := range append([]string{wholeQueue}, modelKeys...) {
 				m.set[key] = &history.QueueSettings{}
 			}
@@ -58,6 +66,9 @@ func TestQueueModel(t *testing.T) {
 				t.Errorf("%d rows are left; %v", len(m.store.Store), err)
 			}
 		})
+	}
+	if seen[passedOver] == 0 {
+		t.Error("no place has gone to a lower priority")
 	}
 	for op := history.QueueGrant; op <= history.QueueEvict; op++ {
 		if seen[op] < 50 {
@@ -96,8 +107,22 @@ func (m *queueModel) where(fits func(*modelRun) bool) []*modelRun {
 	return slices.DeleteFunc(slices.Clone(m.runs), func(r *modelRun) bool { return !fits(r) })
 }
 
-// line returns the holders of a key, and its waiters in the order in which they are served.
+// line returns the holders of a key, and its waiters in the order in which they are listed.
 func (m *queueModel) line(key string) (holders, waiters []*modelRun) {
+	holders, waiters = m.byAge(key)
+	slices.SortStableFunc(waiters, func(a, b *modelRun) int { return cmp.Compare(b.rank(), a.rank()) })
+	return holders, waiters
+}
+
+func (r *modelRun) rank() int {
+	if r.returning {
+		return history.MaxQueuePriority + 1
+	}
+	return r.priority
+}
+
+// byAge is line without priorities.
+func (m *queueModel) byAge(key string) (holders, waiters []*modelRun) {
 	return m.where(func(r *modelRun) bool { return r.key == key && r.holds }), append(
 		m.where(func(r *modelRun) bool { return r.key == key && !r.holds && r.returning }),
 		m.where(func(r *modelRun) bool { return r.key == key && !r.holds && !r.returning })...)
@@ -133,10 +158,14 @@ func (m *queueModel) askNew() {
 	m.serial++
 	r := &modelRun{id: history.InstanceID(fmt.Sprint("r", m.serial)), key: modelKeys[m.rng.IntN(len(modelKeys))], number: m.serial, returning: m.rng.IntN(5) == 0}
 	ask := history.QueueMessage{Op: history.QueueAsk, Entry: history.QueueEntry{Key: r.key}, Ticket: history.Ticket{Number: r.number}, Returning: r.returning}
-	if !r.returning {
+	r.priority = m.priorities[m.rng.IntN(len(m.priorities))]
+	if ask.Entry.Priority = r.priority; !r.returning {
 		ask.MayRefuse, ask.Tentative = m.rng.IntN(2) == 0, m.rng.IntN(2) == 0
 		if m.rng.IntN(10) == 0 {
 			m.declared = &history.QueueLimits{PerKey: 1 + m.rng.IntN(3), InAll: m.rng.IntN(6), MaxWaiting: m.rng.IntN(4), WhenFull: history.WhenFull(m.rng.IntN(3))}
+			if len(m.priorities) > 1 { // these asks have no ages; see TestOldestIsCanceledWhateverItsPriority
+				m.declared.WhenFull, m.declared.MaxWaiting = history.FullWaits, 8*m.declared.MaxWaiting
+			}
 		}
 		ask.Entry.Limits = m.declared
 	}
@@ -185,6 +214,7 @@ func (m *queueModel) askAgain(r *modelRun) {
 
 func (m *queueModel) releaseRun(r *modelRun) {
 	m.runs = m.where(func(other *modelRun) bool { return other != r })
+	m.noteEmpty(r.key)
 	m.takeGrants(m.send(r.id, history.QueueMessage{Op: history.QueueRelease, Entry: history.QueueEntry{Key: r.key}, Ticket: history.Ticket{Number: r.number}}))
 }
 
@@ -227,14 +257,47 @@ func (m *queueModel) take(messages []rows.OutboxMessage) (others []string) {
 			continue
 		}
 		_, waiters := m.line(body.Entry.Key)
-		if obstacle := m.obstacle(body.Entry.Key); obstacle != "" || len(waiters) == 0 || waiters[0].id != sent.To || waiters[0].number != body.Ticket.Number {
-			m.t.Fatalf("%s got a place out of order, or although %q", sent.To, obstacle)
+		if obstacle := m.obstacle(body.Entry.Key); obstacle != "" || len(waiters) == 0 {
+			m.t.Fatalf("%s got a place although %q", sent.To, obstacle)
 		}
-		r := waiters[0]
+		i := slices.IndexFunc(waiters, func(r *modelRun) bool { return r.id == sent.To && r.number == body.Ticket.Number })
+		if i < 0 || !m.mayBeNext(waiters, i) {
+			m.t.Fatalf("%s got a place out of order, as number %d after a streak of %d", sent.To, i+1, m.streak[body.Entry.Key])
+		}
+		r := waiters[i]
 		r.holds, r.returning = true, false
 		m.runs = append(m.where(func(other *modelRun) bool { return other != r }), r)
+		m.noteEmpty(r.key)
 	}
 	return others
+}
+
+// mayBeNext reports whether a waiter may get the next place of its key, and notes that. It must be the first of its
+// priority, and of the highest one unless that ends a streak.
+func (m *queueModel) mayBeNext(waiters []*modelRun, i int) bool {
+	r := waiters[i]
+	switch streak := m.streak[r.key]; {
+	case waiters[0].returning:
+		return i == 0
+	case i > 0:
+		m.streak[r.key] = 0
+		m.seen[passedOver]++
+		return streak >= longestStreak && waiters[i-1].priority > r.priority
+	case waiters[len(waiters)-1].priority == r.priority:
+		m.streak[r.key] = 0
+	default:
+		m.streak[r.key]++
+	}
+	return true
+}
+
+// passedOver counts the places that went to a lower priority.
+const passedOver history.QueueOp = 0
+
+func (m *queueModel) noteEmpty(key string) {
+	if len(m.where(func(r *modelRun) bool { return r.key == key && !r.holds && !r.returning })) == 0 {
+		m.streak[key] = 0
+	}
 }
 
 func (m *queueModel) takeGrants(messages []rows.OutboxMessage) {
@@ -259,7 +322,7 @@ func (m *queueModel) settle() {
 		}
 		d, err := Read(m.store, m.addr, history.QueueQuery{Key: &key, Max: 1000})
 		same := func(got history.QueuedRun, r *modelRun) bool {
-			return got.Instance == r.id && got.Evicted == r.evicted && got.Returning == r.returning
+			return got.Instance == r.id && got.Evicted == r.evicted && got.Returning == r.returning && got.Priority == r.priority
 		}
 		if err != nil && !errors.Is(err, ErrUnknown) || !slices.EqualFunc(d.Holders, holders, same) || !slices.EqualFunc(d.Waiters, waiters, same) {
 			m.t.Fatalf("key %q has %d holders and %d waiters; the owner says %+v, %v", key, len(holders), len(waiters), d, err)
@@ -270,14 +333,14 @@ func (m *queueModel) settle() {
 // TestQueueOrderModel mixes all kinds of starts of one key while probes and echoes are late. Those that are not
 // refused must begin in the order of a plain list.
 func TestQueueOrderModel(t *testing.T) {
-	for seed := range uint64(24) {
+	for seed := range uint64(72) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng, q := rand.New(rand.NewPCG(seed, 2)), newTestQueue(t)
 			limits := &history.QueueLimits{PerKey: 1, MaxWaiting: []int{0, 3, 40}[seed%3]}
 			var want, begun []history.InstanceID
 			var underWay []rows.OutboxMessage
 			send := func(from history.InstanceID, m history.QueueMessage) {
-				m.Ordered, m.Entry.Limits = true, limits
+				m.Ordered, m.Entry.Limits, m.Entry.Priority = true, limits, []int{0, 9, -9}[seed/24]
 				underWay = append(underWay, q.send(from, m)...)
 			}
 			deliver := func(n int) {

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"strconv"
+
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-run/reprise/history"
@@ -8,12 +10,16 @@ import (
 )
 
 // QueueFlags say in which queue new runs take a place.
-type QueueFlags struct{ queue, key string }
+type QueueFlags struct {
+	queue, key string
+	priority   int
+}
 
-// Flags declares --queue and --queue-key.
+// Flags declares --queue, --queue-key and --priority.
 func (q *QueueFlags) Flags(f *pflag.FlagSet) {
 	f.StringVar(&q.queue, "queue", "", "wait for a place in the queue with this `NAME`")
 	f.StringVar(&q.key, "queue-key", "", "with --queue: runs with the same `KEY` share their places")
+	f.IntVar(&q.priority, "priority", 0, "with --queue: go before the waiting runs with a lower `NUMBER`, from -100 to 100")
 }
 
 // Entry returns nil without the flags.
@@ -21,6 +27,9 @@ func (q *QueueFlags) Entry(f *pflag.FlagSet) (*history.QueueEntry, error) {
 	if !f.Changed("queue") {
 		if f.Changed("queue-key") {
 			return nil, Usage("--queue-key needs --queue")
+		}
+		if f.Changed("priority") {
+			return nil, Usage("--priority needs --queue")
 		}
 		return nil, nil
 	}
@@ -30,7 +39,10 @@ func (q *QueueFlags) Entry(f *pflag.FlagSet) (*history.QueueEntry, error) {
 	if err := history.ValidateKey(q.key); err != nil {
 		return nil, Usage("--queue-key: %w", err)
 	}
-	return &history.QueueEntry{Queue: q.queue, Key: q.key}, nil
+	if err := history.ValidateQueuePriority(q.priority); err != nil {
+		return nil, Usage("--priority: %w", err)
+	}
+	return &history.QueueEntry{Queue: q.queue, Key: q.key, Priority: q.priority}, nil
 }
 
 // AddTo gives a schedule the tags that name the queue.
@@ -40,7 +52,7 @@ func (q *QueueFlags) AddTo(spec *schedule.Spec, f *pflag.FlagSet) error {
 		return err
 	}
 	if history.QueueOfTags(spec.Tags) != nil {
-		return Usage("--queue and the tags %s and %s do not go together", history.QueueTag, history.QueueKeyTag)
+		return Usage("--queue and the tags %s, %s and %s do not go together", history.QueueTag, history.QueueKeyTag, history.QueuePriorityTag)
 	}
 	if spec.Tags == nil {
 		spec.Tags = map[string]string{}
@@ -48,6 +60,9 @@ func (q *QueueFlags) AddTo(spec *schedule.Spec, f *pflag.FlagSet) error {
 	spec.Tags[history.QueueTag] = entry.Queue
 	if entry.Key != "" {
 		spec.Tags[history.QueueKeyTag] = entry.Key
+	}
+	if entry.Priority != 0 {
+		spec.Tags[history.QueuePriorityTag] = strconv.Itoa(entry.Priority)
 	}
 	return nil
 }

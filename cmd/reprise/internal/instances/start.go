@@ -103,7 +103,7 @@ instance waits until a worker or a node with the code connects.`,
 			return err
 		}
 		if entry != nil {
-			options = append(options, client.InQueueNamed(entry.Queue, entry.Key))
+			options = append(options, client.InQueueNamed(entry.Queue, entry.Key), client.WithPriority(entry.Priority))
 		}
 		if len(tags) > 0 {
 			named, err := cli.TagsOf(tags)

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
+	"github.com/reprise-run/reprise/internal/flowview"
 )
 
 // StatusCommand returns "reprise status".
@@ -73,6 +74,9 @@ type InstanceJSON struct {
 	ScheduledStartTime time.Time             `json:"scheduledStartTime,omitzero"`
 	Tags               map[string]string     `json:"tags,omitempty"`
 	ParentInstanceID   string                `json:"parentInstanceId,omitempty"`
+	Queue              string                `json:"queue,omitempty"`
+	QueueKey           string                `json:"queueKey,omitempty"`
+	Priority           int                   `json:"priority,omitempty"`
 	ForkOf             history.InstanceID    `json:"forkOf,omitempty"`
 	HistoryEvents      int64                 `json:"historyEvents"`
 	Waiting            []string              `json:"waiting,omitempty"`
@@ -112,6 +116,7 @@ func statusJSON(in client.Instance) InstanceJSON {
 		Failure:     eventjson.FailureOf(in.Failure),
 		CreatedTime: in.Created, LastUpdatedTime: in.Updated,
 		CompletedTime: in.Completed, ScheduledStartTime: in.ScheduledStart,
+		Queue: in.Queue, QueueKey: in.QueueKey, Priority: in.Priority,
 		Tags: in.Tags, ParentInstanceID: string(in.Parent), HistoryEvents: in.HistoryEvents, Waiting: in.Waiting, Causes: in.Causes, Untaken: in.Untaken, ToCheck: in.ToCheck, Parked: in.Parked,
 		Deadline: in.Deadline, OnWorker: in.OnWorker, Workers: in.Workers, EarlierExecutions: in.Earlier,
 		Release: in.Release, OtherReleases: in.OtherReleases, ForkOf: in.ForkOf,
@@ -140,6 +145,9 @@ func printStatus(p *cli.Program, in client.Instance, streams ...eventjson.Stream
 	}
 	if len(in.OtherReleases) > 0 {
 		row("Other releases", "%s", strings.Join(in.OtherReleases, ", "))
+	}
+	if in.Queue != "" {
+		row("Queue", "%s", flowview.QueueOfRun(in.Queue, in.QueueKey, in.Priority))
 	}
 	if in.Parent != "" {
 		row("Parent", "%s", in.Parent)
