@@ -61,6 +61,7 @@ func (l *loop) allChores() []chore {
 		{unlessPaused, l.instances.readyDue, l.instances.loadReady},
 		{unlessPaused, l.backpressure.lanesDue, l.backpressure.retryForLanes},
 		{unlessPaused, l.backpressure.entitiesDue, l.backpressure.askForRoom},
+		{unlessPaused, l.parking.levelDue, l.parking.scanBelowLevel},
 		{unlessPaused, l.parking.due, l.parking.retryPage},
 		{unlessPaused, l.workerScan.due, l.workerScan.retryPage},
 		{whileThawed, l.entityWaits.due, l.entityWaits.scanPage},

@@ -285,15 +285,22 @@ func (pk *parking) scanWaitingForRoom(name string, scan parkedScan, from []byte)
 	}
 }
 
+// levelDue: the instances that wait for the format level are tried again when it has risen.
+func (pk *parking) levelDue() time.Duration {
+	if pk.belowLevel && pk.cfg.formatLevel() < history.NewestLevel {
+		return pk.uptime + time.Second // only wakes the loop, because nothing tells it of a new level
+	}
+	return dueIf(pk.belowLevel)
+}
+
+func (pk *parking) scanBelowLevel() error {
+	pk.belowLevel = false
+	pk.scanWaitingForRoom(partition.BelowLevel, parkedScan{}, nil)
+	return nil
+}
+
 // due: few instances are tried again at a time, so that others need not wait behind them.
 func (pk *parking) due() time.Duration {
-	if pk.belowLevel && pk.cfg.formatLevel() >= history.NewestLevel {
-		pk.belowLevel = false
-		pk.scanWaitingForRoom(partition.BelowLevel, parkedScan{}, nil)
-	}
-	if len(pk.scans) == 0 && pk.belowLevel {
-		return pk.uptime + time.Second // nothing tells the loop of a new level
-	}
 	if len(pk.scans) == 0 || pk.instances.manyRest() {
 		return never
 	}

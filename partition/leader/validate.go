@@ -35,6 +35,9 @@ func (c *Config) validateStart(req *api.StartRequest) error {
 	if err := errors.Join(history.ValidateTags(req.Tags), req.Queue.Validate()); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
+	if req.Queue.NeedsPriorityLevel() && c.formatLevel() < history.PriorityLevel { // a node of release 0.6 has passed the tag on
+		return fmt.Errorf("%w: the cluster must finish its upgrade before a run can have a priority", api.ErrInvalid)
+	}
 	return nil
 }
 

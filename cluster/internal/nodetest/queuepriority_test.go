@@ -178,9 +178,10 @@ func TestPrioritiesNeedTheFormatLevel(t *testing.T) {
 		w.until("the parent waits for the upgrade", func() bool {
 			return slices.ContainsFunc(w.status(n, ref).Causes, func(c history.Cause) bool { return c.State == history.NeedsUpgrade })
 		})
-		if err := lowerLevel(w.within(time.Minute), n, history.PriorityLevel); err != nil {
-			t.Fatal(err)
+		w.configure = func(c *cluster.Config) { c.FormatLevel, c.UpgradeAfter = newer, time.Minute } // when the leaders have parked it again
+		for _, name := range []string{"a", "b", "c"} {
+			w.reboot(name)
 		}
-		w.staysOf(n, "chief")
+		w.staysOf(w.nodes["a"], "chief")
 	})
 }
