@@ -5,6 +5,9 @@ package console_test
 import (
 	"net/http"
 	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/client"
 )
 
 func TestCountByTag(t *testing.T) {
@@ -24,6 +27,9 @@ func TestJobFromTheStartForm(t *testing.T) {
 		form.Set("name", wire.Job().Name())
 		form.Set("data", `""`)
 		s.confirm(form, wire.Job().Name())
-		s.expect(s.ask("code?hub=shop", nil), http.StatusOK, "No: instances need it") // it is tried again for a day
+
+		_, err := s.client.Start(s.t.Context(), wire.Job().Name(), []byte(`""`), client.WithStartAt(time.Now().Add(time.Hour)))
+		s.must(err)
+		s.expect(s.ask("code?hub=shop", nil), http.StatusOK, `activity:wire</a><td>–<td class="wide-only">n1`)
 	})
 }
