@@ -75,3 +75,37 @@ func TestInheritedTagsDoNotOverfillATurn(t *testing.T) {
 		}
 	})
 }
+
+// A child that has failed, and whose parent has handled that, cannot be rewound. So a tag must not select it.
+func TestBulkRewindByATagLeavesChildrenToTheirParents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		office := postOffice{closed: true}
+		r, parent := office.registry(), reprise.NewOrchestrator[bool, string]("parent")
+		reprise.Bind(r, parent, func(o *reprise.Orchestration, handles bool) (string, error) {
+			out, err := postLetter.Job().Call(o, postcard{"ada"})
+			if handles && errors.Is(err, errNoAddress) {
+				return "handled", nil
+			}
+			return out, err
+		})
+		c, ctx, tags := reprisetest.Start(t, r).Client(), t.Context(), tagSet{"customer": "42"}
+		for id, handles := range map[history.InstanceID]bool{"handles": true, "fails": false} {
+			if _, err := client.Execute(ctx, c, parent, handles, client.WithID(id), client.WithTags(tags)); (err == nil) != handles {
+				t.Fatalf("%s: %v", id, err)
+			}
+		}
+		office.closed = false
+		id, matched, err := c.StartJob(ctx, client.Filter{Tags: tags}, client.Change{Action: history.Rewind})
+		if err != nil || matched != 1 {
+			t.Fatalf("%d match; %v", matched, err)
+		}
+		time.Sleep(10 * time.Minute)
+		if job, err := c.Job(ctx, id); err != nil || job.Status != history.Completed {
+			t.Errorf("the bulk job is %+v; %v", job, err)
+		}
+		counts, err := c.CountBy(ctx, client.Filter{Status: []history.Status{history.Completed}}, client.ByTag("customer"))
+		if want := map[string]int64{"customer=42": 3}; err != nil || !maps.Equal(counts, want) {
+			t.Errorf("%v have completed, want %v; %v", counts, want, err)
+		}
+	})
+}

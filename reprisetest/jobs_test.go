@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/preflight"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -165,6 +166,26 @@ func TestTheUsersOrchestratorWinsOverAJob(t *testing.T) {
 		reprise.Bind(r, postLetter.Job(), func(*reprise.Orchestration, postcard) (string, error) { return "mine", nil })
 		if got, err := client.Execute(t.Context(), reprisetest.Start(t, r).Client(), postLetter.Job(), postcard{}); got != "mine" || err != nil {
 			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
+func TestPreflightChecksOpenJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var office postOffice
+		c, ctx := reprisetest.Start(t, office.registry()).Client(), t.Context()
+		if _, err := client.Run(ctx, c, postLetter.Job(), postcard{"ada"}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if report, err := preflight.Run(ctx, c, office.registry()); err != nil || report.Instances != 1 {
+			t.Errorf("the same code: %v, %v", report, err)
+		}
+		type renamed struct{ Receiver string }
+		next := reprise.NewRegistry()
+		reprise.Bind(next, reprise.NewActivity[renamed, string](postLetter.Name()), func(context.Context, renamed) (string, error) { return "", nil })
+		if _, err := preflight.Run(ctx, c, next); !errors.Is(err, preflight.ErrMismatch) {
+			t.Errorf("another input type: %v", err)
 		}
 	})
 }

@@ -60,7 +60,7 @@ func TestListCommands(t *testing.T) {
 			stdout: "cause[Failed Running]ovpmap[k:v l:]xevent:go  7\n",
 		},
 		{args: "count --by failure --failure stock", stdout: "failure[]map[]stock  7\n"},
-		{args: "count --by size", code: 2, stderr: "use status, name, cause or failure"},
+		{args: "count --by size", code: 2, stderr: "use status, name, cause, failure or tag:KEY"},
 		{args: "list --status broken", code: 2, stderr: "use one of running, completed"},
 		{args: "list --created-after yesterday", code: 2, stderr: "an age like"},
 		{args: "list --failure x --status running", code: 2, stderr: "does not go together with --status running"},

@@ -12,7 +12,6 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/replay"
@@ -27,15 +26,15 @@ import (
 type replaySlots [workerwire.ReplaySlots]atomic.Pointer[replay.Player]
 
 // withholdAll changes the first offer. As on a node, the activities are not withheld, and so neither are their jobs.
-func withholdAll(o *workerwire.Offer) {
+func withholdAll(o *workerwire.Offer, ofUser []string) {
 	o.About.Withheld = make(map[string]string)
-	for _, name := range builtin.Without(o.Names[history.OrchestratorWork]) {
+	for _, name := range ofUser {
 		o.About.Withheld[name] = reason.BeingChecked
 	}
 	for _, name := range o.Names[history.EntityWork] {
 		o.About.Withheld["@"+name] = reason.BeingChecked
 	}
-	o.Names[history.OrchestratorWork] = slices.DeleteFunc(o.Names[history.OrchestratorWork], func(name string) bool { return !builtin.Is(name) })
+	o.Names[history.OrchestratorWork] = slices.DeleteFunc(o.Names[history.OrchestratorWork], func(name string) bool { return o.About.Withheld[name] != "" })
 	o.Names[history.EntityWork] = nil
 }
 

@@ -17,7 +17,7 @@ func (w *Worker) describeCode() {
 		w.offer.About.Inputs.Messages = w.cfg.Messages
 	}
 	if w.cfg.Preflight {
-		withholdAll(&w.offer)
+		withholdAll(&w.offer, w.cfg.Registry.Orchestrators())
 	}
 }
 
