@@ -98,7 +98,7 @@ func TestBadOffersOfGoWorkersAreRefused(t *testing.T) {
 			"must name its process":      func(o *workerwire.Offer) { o.About.Process = "" },
 			"limits":                     func(o *workerwire.Offer) { o.Limits[history.EntityWork] = -1 },
 			"name@version":               func(o *workerwire.Offer) { o.About.Versions = []string{"order"} },
-			"at most 524288 are allowed": func(o *workerwire.Offer) { o.Name = strings.Repeat("x", 1<<20) },
+			"at most 1048576 are allowed": func(o *workerwire.Offer) { o.Name = strings.Repeat("x", 1<<20) },
 		} {
 			s, o := w.scriptedGoWorker("n1", "default", nil), scriptedOffer()
 			change(&o)
