@@ -32,6 +32,7 @@ type activity struct {
 	name    string
 	what    string // names it in errors
 	options activityOptions
+	jobs    *declaration // see [Activity.JobsInQueue]
 }
 
 // NewActivity declares an activity. The options apply to every call; options of a call

@@ -23,6 +23,10 @@ func init() {
 	internalapi.Observe = func(r any, began func(internalapi.Step, history.Payload), retried internalapi.Retried) {
 		r.(*Registry).observe(began, retried)
 	}
+	internalapi.ApplyDeclaration = func(d, in any, s internalapi.Start) (internalapi.Start, error) {
+		return d.(descriptor).untyped().(orchestrator).declares.apply(in, s)
+	}
+	internalapi.SetupOf = func(r any, name, version string) *internalapi.Setup { return r.(*Registry).setupOf(name, version) }
 	internalapi.StepOf = func(d any) internalapi.Step { return d.(descriptor).untyped().fakedStep() }
 }
 

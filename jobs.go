@@ -17,7 +17,16 @@ import (
 // too long. It calls the activity with the options of the declaration that was bound, and the defaults of that registry.
 // If you bind a function to it yourself, yours runs instead.
 func (a Activity[In, Out]) Job() Orchestrator[In, Out] {
-	return NewOrchestrator[In, Out](builtin.JobOf(a.plain.name))
+	return Orchestrator[In, Out]{orchestrator{name: builtin.JobOf(a.plain.name), declares: a.plain.jobs}}
+}
+
+// JobsInQueue declares that each [Activity.Job] needs a place in a queue, as [Orchestrator.InQueue] does. Bind the
+// activity that it returns. A call of the activity by an orchestrator takes no place.
+//
+//	var SendMail = reprise.NewActivity[Mail, Receipt]("mail.send").JobsInQueue(reprise.NewQueue("mail", reprise.InAll(5)), nil)
+func (a Activity[In, Out]) JobsInQueue(q Queue, fn func(In) Place) Activity[In, Out] {
+	a.plain.jobs = a.plain.jobs.inQueue(q, ofAnyInput(fn))
+	return a
 }
 
 // bindJob binds the job of an activity that was just bound to fn. Call it with mu held.
@@ -37,5 +46,7 @@ func (a *activity) bindJob(r *Registry, fn function[context.Context]) {
 		}
 		return valueAt(out), nil
 	}
-	r.builtIn[job.name] = job.program(r, function[*Orchestration]{in: fn.in, out: fn.out, newInput: fn.newInput, call: call})
+	run := function[*Orchestration]{in: fn.in, out: fn.out, newInput: fn.newInput, call: call}
+	r.builtIn[job.name] = job.program(r, run)
+	r.declare(binding{name: job.name, builtIn: true}, a.jobs, run)
 }

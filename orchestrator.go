@@ -24,6 +24,7 @@ type Orchestrator[In, Out any] struct{ plain orchestrator }
 
 type orchestrator struct {
 	name, version string
+	declares      *declaration
 }
 
 // NewOrchestrator declares an orchestrator.
@@ -52,6 +53,7 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 	}
 	r.bindBatches(d.name)
 	program := d.program(r, fn)
+	r.declare(binding{name: d.name, version: d.version}, d.declares, fn)
 	if d.version != "" {
 		r.bindVersion(d.name, d.version, program)
 		r.inputs.Orchestrators[d.name+"@"+d.version] = describeInput(r, fn.in)
@@ -134,7 +136,7 @@ func (d orchestrator) start(o *Orchestration, in any, inType reflect.Type, opts 
 	if f.done {
 		return f
 	}
-	options := applyChild(o, opts)
+	options := d.startOptions(o, in, opts)
 	options.version = cmp.Or(options.version, d.version)
 	input, err := d.input(o.codec, f.what, in, options)
 	if err == nil {
@@ -192,7 +194,7 @@ func (d Orchestrator[In, Out]) StartDetached(from Sender, in In, opts ...ChildOp
 }
 
 func (d orchestrator) startDetached(from Sender, in any, inType reflect.Type, opts []ChildOption) (history.InstanceID, error) {
-	child, err := d.detached(from, in, applyChild(from, opts))
+	child, err := d.detached(from, in, d.startOptions(from, in, opts))
 	if err != nil {
 		return "", err
 	}

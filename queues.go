@@ -27,7 +27,8 @@ var (
 //
 //	var Runs = reprise.NewQueue("runs", reprise.PerKey(3), reprise.InAll(200))
 //
-//	out, err := Agent.Call(o, req, reprise.InQueue(Runs, tenant))
+//	var Agent = reprise.NewOrchestrator[Request, Answer]("agent").
+//		InQueue(Runs, func(r Request) reprise.Place { return reprise.Place{Key: r.Tenant} })
 //
 // Each start tells the cluster the limits, and the newest start wins, except during a canary. Limits that operators have
 // set win over these.
@@ -125,7 +126,8 @@ func (q *Queue) setWhenFull(w history.WhenFull) {
 	q.limits.WhenFull = max(q.limits.WhenFull, w)
 }
 
-// InQueue makes the orchestration wait for a place in the queue. Runs with the same key share the places of [PerKey].
+// InQueue makes one orchestration wait for a place in the queue; [Orchestrator.InQueue] does so for all starts.
+// Runs with the same key share the places of [PerKey].
 // The key may be empty. It is also the default [FairnessKey] of the run's activities.
 //
 // The start fails with [ErrQueueFull] if the queue refuses it. It fails with [ErrOwnPlace] if an orchestration that
@@ -159,11 +161,17 @@ func (o *Orchestration) WithoutPlace(fn func()) {
 }
 
 // DeclareQueue makes nodes and Go workers tell the cluster the limits of the queue. The newest release that runs wins,
-// unless it is a canary. A queue needs that if its starts have only its name: those of the command line, the HTTP API
-// and other SDKs. [Registry.Err] returns what is wrong with the queue.
+// unless it is a canary. [Bind] does that for the queue of an orchestrator. Another queue needs it if its starts have only
+// its name: those of the command line, the HTTP API and other SDKs.
+// [Registry.Err] returns what is wrong with the queue.
 func DeclareQueue(r *Registry, q Queue) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.declareQueue(q)
+}
+
+// declareQueue is [DeclareQueue] for a caller that holds mu.
+func (r *Registry) declareQueue(q Queue) {
 	i := slices.IndexFunc(r.queues, func(other Queue) bool { return other.name == q.name })
 	switch err := q.Err(); {
 	case err != nil:

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -35,6 +36,7 @@ type Registry struct {
 	orchestrators map[string]engine.Program
 	versions      map[string][]bound        // of orchestrators, by name; oldest first
 	builtIn       map[string]engine.Program // orchestrators that Reprise binds by itself; the user's of the same name win
+	setups        map[binding]*internalapi.Setup
 	activities    map[string]ActivityFunc
 	limits        map[string]ActivityLimits
 	inputs        history.Inputs
@@ -73,7 +75,7 @@ func WithLogger(l *slog.Logger) RegistryOption { return func(r *Registry) { r.lo
 // NewRegistry returns an empty registry.
 func NewRegistry(opts ...RegistryOption) *Registry {
 	r := &Registry{registryOptions: registryOptions{codec: JSON, edition: patches.NewestEdition}, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
-	r.builtIn = map[string]engine.Program{}
+	r.builtIn, r.setups = map[string]engine.Program{}, map[binding]*internalapi.Setup{}
 	r.inputs = history.Inputs{Activities: map[string]string{}, Orchestrators: map[string]string{}}
 	for _, opt := range opts {
 		opt(r)
@@ -99,6 +101,7 @@ func (r *Registry) With(more *Registry) *Registry {
 		maps.Copy(both.orchestrators, from.orchestrators)
 		maps.Copy(both.versions, from.versions)
 		maps.Copy(both.builtIn, from.builtIn)
+		maps.Copy(both.setups, from.setups)
 		maps.Copy(both.activities, from.activities)
 		maps.Copy(both.limits, from.limits)
 		maps.Copy(both.inputs.Activities, from.inputs.Activities)

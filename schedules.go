@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -21,7 +22,18 @@ import (
 // A schedule that you delete returns when the next program starts, so remove the declaration first.
 func Schedule[In, Out any](r *Registry, name string, d Orchestrator[In, Out], in In, opts ...ScheduleOption) {
 	input, err := EncodePayload(r.codec, fmt.Sprintf("input of orchestration %q", d.Name()), in)
-	r.schedule(schedule.Spec{Name: name, Target: schedule.Target{Orchestration: d.Name(), Version: d.VersionName(), Input: input}}, err, opts)
+	d.plain.schedule(r, name, input, err, opts)
+}
+
+func (d orchestrator) schedule(r *Registry, name string, input history.Payload, err error, opts []ScheduleOption) {
+	spec := schedule.Spec{Name: name, Target: schedule.Target{Orchestration: d.name, Version: d.version, Input: input}}
+	for _, opt := range opts {
+		opt(&spec)
+	}
+	if err == nil && d.declares != nil && d.declares.queue != nil && history.QueueOfTags(spec.Tags) != nil {
+		err = d.declares.errOwnQueue()
+	}
+	r.schedule(spec, err, nil)
 }
 
 // ScheduleSignal declares a schedule that signals an entity; see [Schedule].

@@ -20,7 +20,7 @@ func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in 
 }
 
 func (d orchestrator) startAndSend(o *Orchestration, in any, e event, data any, dataType reflect.Type, opts []ChildOption) error {
-	options := applyChild(o, opts)
+	options := d.startOptions(o, in, opts)
 	replaces := options.replacesCompleted
 	options.replacesCompleted = false
 	child, err := d.detached(o, in, options)

@@ -165,28 +165,11 @@ func (r *Registry) DefaultVersionOf(name string) string {
 func (r *Registry) OrchestratorOf(name, version string) (engine.Program, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if _, program := r.find(name, version); program != nil {
+		return program, nil
+	}
 	all := r.versions[name]
-	if version != "" {
-		for _, b := range all {
-			if CompareVersions(b.version, version) == 0 {
-				return b.program, nil
-			}
-		}
-	}
-	if r.matching == CurrentOrOlder {
-		for _, b := range all { // the oldest version that is not older
-			if version == "" || CompareVersions(b.version, version) > 0 {
-				return b.program, nil
-			}
-		}
-	}
-	if p, ok := r.orchestrators[name]; ok {
-		return p, nil
-	}
 	if len(all) == 0 {
-		if p, ok := r.builtIn[name]; ok {
-			return p, nil
-		}
 		return nil, reason.UnknownName.With(name).Mark(fmt.Errorf("%q is not bound", name))
 	}
 	var known []string
@@ -195,6 +178,29 @@ func (r *Registry) OrchestratorOf(name, version string) (engine.Program, error) 
 	}
 	err := fmt.Errorf("version %[2]q of %[1]q is not bound; bound versions are %[3]s", name, version, strings.Join(known, ", "))
 	return nil, reason.UnknownVersion.With().Mark(err)
+}
+
+// find returns the function for a name and a version. The program is nil if there is none. Call it with mu held.
+func (r *Registry) find(name, version string) (binding, engine.Program) {
+	all := r.versions[name]
+	if version != "" {
+		for _, b := range all {
+			if CompareVersions(b.version, version) == 0 {
+				return binding{name: name, version: b.version}, b.program
+			}
+		}
+	}
+	if r.matching == CurrentOrOlder {
+		for _, b := range all { // the oldest version that is not older
+			if version == "" || CompareVersions(b.version, version) > 0 {
+				return binding{name: name, version: b.version}, b.program
+			}
+		}
+	}
+	if p, ok := r.orchestrators[name]; ok || len(all) > 0 {
+		return binding{name: name}, p
+	}
+	return binding{name: name, builtIn: true}, r.builtIn[name]
 }
 
 // Versions returns the bound versions of all orchestrators as "name@version", sorted by

@@ -10,10 +10,13 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // InQueue makes the orchestration wait for a place in the queue; see [reprise.Queue]. The start returns when the run stands
 // in line. The instance is pending until it has a place. The start also tells the cluster the limits of the queue.
+//
+// An orchestrator that declares its queue takes no such option; see [reprise.Orchestrator.InQueue].
 //
 // If the queue refuses the start, the error is [reprise.ErrQueueFull] and [ErrRefused], and there is no instance.
 func InQueue(q reprise.Queue, key string) StartOption {
@@ -33,6 +36,17 @@ func InQueueNamed(queue, key string) StartOption {
 // default. It needs [InQueue] or [InQueueNamed].
 func WithPriority(priority int) StartOption {
 	return func(s *start) { s.priority = priority }
+}
+
+// asDeclared gives a start the queue and the tags that its orchestrator declares for the input. It must be the last option.
+func asDeclared(orchestrator, input any) StartOption {
+	return func(s *start) {
+		declared, err := internalapi.ApplyDeclaration(orchestrator, input, internalapi.Start{Queue: s.queue, Priority: s.priority, Tags: s.tags})
+		if declared.Queue != s.queue {
+			declared.Queue.Declared = true
+		}
+		s.queue, s.tags, s.queueErr = declared.Queue, declared.Tags, cmp.Or(err, s.queueErr)
+	}
 }
 
 // checkQueue adds the priority to the queue of the start, and returns what is wrong with them.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api"
@@ -52,7 +53,7 @@ func prepare[In, Out any](c *Client, d reprise.Orchestrator[In, Out], input In, 
 		return nil, nil, err
 	}
 	typed := func(s *start) { s.version, s.value = d.VersionName(), input }
-	return payload, append([]StartOption{typed}, opts...), nil
+	return payload, slices.Concat([]StartOption{typed}, opts, []StartOption{asDeclared(d, input)}), nil
 }
 
 // awaitOutput is like [output], but waits for a codec with a transient error.

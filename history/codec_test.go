@@ -113,7 +113,7 @@ func every() []Event {
 		{ID: 40, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: "kid", Queue: &QueueEntry{Queue: "runs", Limits: &QueueLimits{3, 200, 10, FullCancelsOldest, false}}}},
 		{ID: 41, Time: at, Body: &PlaceReleased{}}, {ID: 42, Time: at, Body: &PlaceRequested{}}, {ID: NoID, Time: at, Body: &PlaceGranted{TaskID: 42}},
 		{ID: NoID, Time: at, Body: &QueueMessage{
-			Op: QueueAsk, Entry: QueueEntry{"runs", "acme", &QueueLimits{PerKey: 3}, 0}, Ticket: Ticket{"09ff", 7}, MayRefuse: true, Tentative: true, Returning: true, OldLimits: true,
+			Op: QueueAsk, Entry: QueueEntry{Queue: "runs", Key: "acme", Limits: &QueueLimits{PerKey: 3}}, Ticket: Ticket{"09ff", 7}, MayRefuse: true, Tentative: true, Returning: true, OldLimits: true,
 		}},
 		{ID: NoID, Time: at, Body: &QueueMessage{Op: QueueRefuse, Failure: &Failure{Type: FailureQueueFull, Message: "full"}}},
 		{ID: 43, Time: at, Body: &TaskScheduled{Name: "t", Options: &TaskOptions{

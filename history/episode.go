@@ -93,6 +93,8 @@ type Episode struct {
 	// Backlog has the names with a large share of what Buffered counts, and then one entry without a name. It is empty
 	// while little waits.
 	Backlog []Untaken
+	// Setup is set in the first episode of a run if its orchestrator declares a queue or tags.
+	Setup *Setup
 	// Release identifies the release of the user's code that has run the episode; 0: it is not known. The leader's node
 	// sets it, and it is not sent.
 	Release uint64
@@ -149,7 +151,7 @@ const publishingVersion = pack.Version + 1
 func EncodeEpisode(e Episode) []byte {
 	carried := EncodeEvents(e.carried())
 	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0, e.Unread > 0, e.Unread > 0, e.Left != nil, e.Guarded,
-		len(e.ToCheck) > 0, len(e.InForce) > 0, e.NextLocal != nil, len(e.Unseen) > 0, len(e.Backlog) > 0)
+		len(e.ToCheck) > 0, len(e.InForce) > 0, e.NextLocal != nil, len(e.Unseen) > 0, len(e.Backlog) > 0, e.Setup != nil)
 	c := pack.NewRecord(64+roomFor(e.Decided)+len(e.CustomStatus)+len(carried), fields)
 	c.Next()
 	decided := c.W.BeginRecord(1)
@@ -223,6 +225,7 @@ func (e *Episode) fields(c *pack.Codec, carried *[]byte) {
 	pointer(c, &e.NextLocal)
 	pack.Binary(c, &e.Unseen)
 	list(c, &e.Backlog)
+	pointer(c, &e.Setup)
 }
 
 func (p *Published) fields(c *pack.Codec) {

@@ -33,6 +33,7 @@ func TestEpisodesTravelWhole(t *testing.T) {
 		NextLocal: &NextLocal{Name: "pay", Input: Payload("1"), Digest: "sha256", Ref: []byte{2}, Allowed: true},
 		ToCheck:   []StepToCheck{{Step: "pay", TaskID: 3, Cause: OutcomeUnknown}, {More: 2}}, InForce: []StepToCheck{{Step: "book", TaskID: NoID, Cause: NotUndone}},
 		Unseen: Unseen{0x12}, Backlog: []Untaken{{Name: "paid"}},
+		Setup:         &Setup{Queue: &QueueEntry{Queue: "runs", Key: "acme"}, Failure: &Failure{Message: "invalid"}},
 		UnseenResults: 2, Compared: true, Repeats: []Repeat{{ID: 3, Ref: []byte{0, 4}}},
 	}
 	v := reflect.ValueOf(whole)

@@ -171,6 +171,13 @@ func (c Cause) QueueObstacle() string {
 			ending = c.Reason
 		}
 		return fmt.Sprintf("%s; the queue waits at most %v for that", ending, QueueGrace)
+	case QueueKeyUnknown:
+		return "no worker has computed its key yet"
+	case QueueBehindUnknown:
+		if holders := c.Position().Holders; len(holders) > 0 {
+			return fmt.Sprintf("%s was started earlier, and no worker has computed its key yet", holders[0])
+		}
+		return "the queue waits until all partitions have reported their earlier starts"
 	case QueueKeyPaused:
 		return "an operator has paused its key"
 	case QueuePaused:

@@ -88,9 +88,18 @@ const (
 	QueueEcho    QueueOp = 9  // that partition's earlier releases have arrived
 	QueueBook    QueueOp = 10 // the run will ask at its start time, which is the age
 	QueueRefer   QueueOp = 11 // it must ask by itself; the owner keeps its position meanwhile
+
+	// The next three have the name of an orchestrator in place of a key.
+
+	QueueDeclare QueueOp = 12 // a partition has learned that the orchestrator declares the queue
+	// QueueAnnounce tells each partition so. If the partition sends it on to itself, Age and Ticket.Run are the creation
+	// time and the ID of the last pending run that it has looked at.
+	QueueAnnounce  QueueOp = 13
+	QueueAnnounced QueueOp = 14 // the earlier starts in that partition have asked
 )
 
-var queueOpNames = [...]string{"none", "ask", "release", "grant", "accept", "refuse", "evict", "confirm", "probe", "echo", "book", "refer"}
+var queueOpNames = [...]string{"none", "ask", "release", "grant", "accept", "refuse", "evict", "confirm", "probe", "echo", "book", "refer",
+	"declare", "announce", "announced"}
 
 // String returns the name of the operation.
 func (op QueueOp) String() string {
@@ -102,7 +111,7 @@ func (op QueueOp) String() string {
 
 // ForOwner reports whether the message goes to the owner of the queue.
 func (op QueueOp) ForOwner() bool {
-	return op == QueueAsk || op == QueueRelease || op == QueueConfirm || op == QueueEcho || op == QueueBook
+	return op == QueueAsk || op == QueueRelease || op == QueueConfirm || op == QueueEcho || op == QueueBook || op == QueueDeclare || op == QueueAnnounced
 }
 
 // Types of the failures with which a run is not started.

@@ -89,6 +89,8 @@ type QueueEntry struct {
 	Limits *QueueLimits `json:"limits,omitempty"`
 	// Priority orders the runs that wait: a higher one goes first. It is from -100 to 100.
 	Priority int `json:"priority,omitempty" msgpack:",omitempty"`
+	// Declared is set in the start of a client that has the queue from the orchestrator's declaration. It is not stored.
+	Declared bool `json:"-" msgpack:",omitempty"`
 }
 
 // The bounds of the priority of a run.
@@ -168,7 +170,9 @@ func (e *QueueEntry) fields(c *pack.Codec) {
 }
 
 func (e *QueueEntry) describe(l *line) {
-	if e != nil {
+	if e.LacksKey() {
+		l.quoted("queue", e.Queue).word("key-unknown")
+	} else if e != nil {
 		l.quoted("queue", e.Queue).quoted("key", e.Key)
 	}
 	if e != nil && e.Priority != 0 {

@@ -126,6 +126,11 @@ const (
 	QueuePaused     CauseState = "queue-paused" // an operator has paused the queue
 	QueueUndeclared CauseState = "undeclared"   // neither code nor an operator has given the queue limits
 	QueueRunEnding  CauseState = "run-ending"   // the holders have ended, but their activities may still run
+	// QueueKeyUnknown: no worker has computed its key yet.
+	QueueKeyUnknown CauseState = "key-unknown"
+	// QueueBehindUnknown: that is so for an earlier start, which is the holder. Without one, the queue still looks for
+	// such starts.
+	QueueBehindUnknown CauseState = "behind-unknown"
 )
 
 // PlaceFreed is the state of a run that has given its place up, because it only waits. The kind is [WaitsForEvent] or

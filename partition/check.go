@@ -58,7 +58,8 @@ func (v Violation) String() string {
 //
 // Queues:
 //
-//   - Each ticket stands in one line of its key, and all counts are right. A key that can be served has its turn.
+//   - Each ticket stands in one line of its key or among the arrivals, and all counts are right.
+//     A key that can be served has its turn.
 //
 // Streams:
 //
@@ -79,7 +80,7 @@ func Check(r Reader, partition uint32) ([]Violation, error) {
 		return nil, err
 	}
 	c := checker{partition: partition, instances: make(map[string]*foundRows)}
-	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals, c.checkDropped, c.checkLimiters, c.checkQueues, c.checkReceipts, c.checkReplies, c.checkPurged, c.checkStreams, c.checkBlobs} {
+	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals, c.checkDropped, c.checkLimiters, c.checkQueues, c.checkDeclaredQueues, c.checkReceipts, c.checkReplies, c.checkPurged, c.checkStreams, c.checkBlobs} {
 		if err := check(r); err != nil {
 			return nil, err
 		}

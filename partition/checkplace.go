@@ -28,7 +28,10 @@ func (in *foundRows) checkPlace(events []history.Event, inbox []*InboxMessage) {
 	if p.Idle && (want != PlaceHeld || p.away == p.IsWaking() || !rec.onlyWaits()) {
 		in.bad("it is idle, but has work, or has given its place up in another way")
 	}
-	if rec.Status.Ended() || rec.StartArmed || p.IsIdle() {
+	if p.LacksKey() && (rec.Status != history.Pending || !NeedsSetup(rec)) {
+		in.bad("it has had a turn, and lacks its key")
+	}
+	if rec.Status.Ended() || rec.StartArmed || p.IsIdle() || p.LacksKey() && p.State == PlaceNone {
 		want = PlaceNone
 	}
 	if p.State != want && (want != PlaceHeld || p.State != PlaceAsked) {

@@ -56,7 +56,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 		return err
 	}
 	started, status := fx.Continued[0].Event.Body.(*history.ExecutionStarted), history.Running
-	if t.OnlyVersion {
+	if t.OnlySetup {
 		started.ScheduledStart, status = r.ScheduledStart, history.Pending
 	}
 	notePendingStrays(a, r, t)
@@ -108,7 +108,11 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 		return err
 	}
 	*r = *next
-	carryPlace(a, r, fx)
+	if t.NewPlace {
+		askForNewPlace(s, a, r, fx)
+	} else {
+		carryPlace(a, r, fx)
+	}
 	storeFirst(s, a, r, fx.Continued, carriedLimit(t.Episode))
 	for _, m := range waiting {
 		if m.Number != 0 && m.Event.Body.Kind() == history.KindExecutionCancelRequested {
@@ -116,12 +120,6 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 		}
 	}
 	return StoreMessages(s, a, r, waiting)
-}
-
-// NeedsVersion reports whether the next turn may give the instance a default version: it has none, and has not begun,
-// or was rewound to its start and has done nothing.
-func (r *Record) NeedsVersion() bool {
-	return r.Version == "" && r.Episodes == 0 && (r.Status == history.Pending || r.InFirstExecution() && !r.MayRepeat())
 }
 
 // JustContinued reports whether the instance has continued as new, and has had no turn since.

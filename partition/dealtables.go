@@ -29,7 +29,7 @@ func dealingOf(t Table) dealing {
 	case TableHistory, TableInbox, TableActivities, TableProgress, TableKept, TableTimersOf, TableCustomStatus,
 		TableChildren, TableFormer, TableEntityStates, TableCalls, TableSections, TableSignals, TableReady,
 		TableStreams, TableStreamItems, TableStreamWriters,
-		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings, // under the slot of the queue's name
+		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings, rows.TableQueueArrivals, // under the slot of the queue's name
 		TableLimiters, TableLimiterKeys, TablePurged:
 		return dealing{slot: slotAtFront}
 	case TableTimers:
@@ -53,6 +53,8 @@ func dealingOf(t Table) dealing {
 
 	case TableMeta:
 		return dealing{deal: (*Dealer).copyToHeirs, gather: joinWith(joinMeta)}
+	case rows.TableDeclaredQueues:
+		return dealing{deal: (*Dealer).copyToHeirs, gather: joinWith(keepFirst)}
 	case TableAnswers:
 		return dealing{slot: slotOfRequest, deal: (*Dealer).dealAnswer, gather: joinWith(keepFirst)}
 	case rows.TableReplies:

@@ -70,8 +70,10 @@ func describe(key, value []byte) (string, error) {
 		return describeDropped(key, value)
 	case TableFailedSignals:
 		return describeFailed(key, value)
-	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings:
+	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings, rows.TableQueueArrivals:
 		return queues.Describe(key, value)
+	case rows.TableDeclaredQueues:
+		return describeDeclaredQueue(key, value)
 	case TableStreams, TableStreamItems, TableStreamWriters:
 		return describeStreamRow(t, key, value)
 	case TableLimiters:

@@ -57,6 +57,8 @@
 //	queue-turns the order of the keys that can be served
 //	queue-floors for a key, the age below which runs are displaced
 //	queue-bookings the start times of runs that have not asked yet
+//	queue-arrivals the runs whose keys are not known, and those behind them, by age
+//	declared-queues the queue of each orchestrator that is known to declare one
 //	limiters    the limiters that the partition owns
 //	limiter-keys  what each of their keys has used
 //	receipts    answers to requests that may be repeated for days, by day
@@ -107,6 +109,7 @@
 //
 // A run in a queue has a [Place] in its record, and asks the queue's owner by lane ([AskForPlace]). The entry that
 // ends the run sends the release. While the run waits to begin, a [PlaceTimer] stands for its deadline.
+// setup.go has the first turn of a run whose start lacks the queue that its orchestrator declares.
 //
 // # Streams
 //

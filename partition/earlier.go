@@ -53,7 +53,7 @@ func (r *Record) Of(e history.ExecutionID) *Record {
 // are too many. It returns those that stay. next are the steps to check of the next execution.
 func retireHistory(s Store, a Address, r *Record, t Turn, next *checks) (stay []Earlier, err error) {
 	stay = r.Earlier
-	if t.KeepExecutions == 0 && !next.needs(r.Execution) || t.OnlyVersion { // that would store each input twice more
+	if t.KeepExecutions == 0 && !next.needs(r.Execution) || t.OnlySetup { // that would store each input twice more
 		err = deleteHistory(s, a, r)
 	} else {
 		var last Earlier

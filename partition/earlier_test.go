@@ -20,7 +20,7 @@ func (g *agent) continueAs(keep int, input history.Payload, version string) []hi
 	must(g.t, err)
 	end := &history.ExecutionCompleted{Status: history.ContinuedAsNew, Result: input, NextVersion: version}
 	turn := Turn{Began: at(0), Messages: stored, Payloads: g.cache, KeepExecutions: keep}
-	turn.OnlyVersion = version != "" && g.r.Status == history.Pending && g.r.NeedsVersion() // as the leader marks it
+	turn.OnlySetup = version != "" && g.r.Status == history.Pending && NeedsVersion(g.r) // as the leader marks it
 	turn.Episode.Decided = []history.Event{{ID: g.r.LastID + 1, Body: end}}
 	apply(g.t, g.s, g.r, turn)
 	old := slices.Concat(append(g.want, recordedEvents(turn))...)

@@ -28,6 +28,9 @@ func (r *Record) placesAbove() (list string) {
 // WhyNotQueued returns why a run that another instance starts must not ask for a place, or nil.
 func WhyNotQueued(a Address, r *Record) *history.Failure {
 	e := &r.Place.Entry
+	if e.LacksKey() { // its first turn decides
+		return nil
+	}
 	if err := e.Validate(); err != nil { // it comes from tags
 		return notQueued(a.ID, err)
 	}

@@ -99,7 +99,9 @@ func placeFields(c *pack.Codec, v **Place) {
 }
 
 func (p *Place) describe(l *line) {
-	if p != nil {
+	if p.LacksKey() {
+		l.add("queue=%q key-unknown place=%s", p.Entry.Queue, p.State)
+	} else if p != nil {
 		l.add("queue=%q key=%q place=%s", p.Entry.Queue, p.Entry.Key, p.State)
 		if p.Entry.Priority != 0 {
 			l.add("priority=%d", p.Entry.Priority)

@@ -41,8 +41,10 @@ type Turn struct {
 	NotBegun map[int32]bool
 	// OnlyQueued is set if no code of the instance has ever run. If the turn ends it, its parent is told so.
 	OnlyQueued bool
-	// OnlyVersion is set if the turn gives a pending instance its default version. It has not begun by that.
-	OnlyVersion bool
+	// OnlySetup is set if the turn gives a pending instance what its orchestrator declares. It has not begun by that.
+	OnlySetup bool
+	// NewPlace is set if [ChangePlace] has given the instance another place, for which the turn asks.
+	NewPlace bool
 	// Caller is the release that the pending activities of the turn note as theirs; 0: none.
 	Caller uint64
 	// KeepExecutions is that of the task hub, if the episode continues as new.

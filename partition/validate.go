@@ -20,6 +20,11 @@ func Validate(r *Record, ep history.Episode) error {
 	if err := ValidatePublished(ep.Published); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}
+	if s := ep.Setup; s != nil {
+		if err := s.Queue.Validate(); err != nil {
+			return fmt.Errorf("%w: %w", ErrUnsupported, err)
+		}
+	}
 	last := r.LastID
 	for i, e := range ep.Decided {
 		if e.ID <= last {

@@ -105,6 +105,14 @@ func (a advisor) onPlace(c history.Cause) []Advice {
 		return append(all, Advice{"Or allow more runs at a time" + forKey(p.Key), a.morePlaces(c)})
 	case history.QueueAllFull:
 		return append(all, Advice{"Or allow more runs at a time in the whole queue", a.morePlaces(c)})
+	case history.QueueKeyUnknown:
+		return []Advice{{"Wait until a worker has computed its key. See which workers are connected", a.command("workers", nil)}}
+	case history.QueueBehindUnknown:
+		if len(p.Holders) == 0 {
+			return []Advice{{"Wait. If that takes long, a partition has no leader. See how the nodes are", showCluster()}}
+		}
+		earlier := advisor{a.hub, p.Holders[0]}
+		return []Advice{{"See what the earlier run waits for", earlier.about("why")}, {"Or let later runs pass it, until you resume it", earlier.about("suspend")}}
 	case history.QueueRunEnding:
 		return []Advice{{Text: "Wait. To shorten such waits, let activities return when their context is canceled. Keep local activities short: the end of a run does not cancel them"}}
 	case history.QueueKeyPaused:

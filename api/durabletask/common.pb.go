@@ -291,7 +291,9 @@ type QueueEntry struct {
 	// Its limits replace none that were declared since.
 	Prepared int64 `protobuf:"varint,4,opt,name=prepared,proto3" json:"prepared,omitempty"`
 	// priority is from -100 to 100. A higher one gets its place first.
-	Priority      int64 `protobuf:"zigzag64,5,opt,name=priority,proto3" json:"priority,omitempty"`
+	Priority int64 `protobuf:"zigzag64,5,opt,name=priority,proto3" json:"priority,omitempty"`
+	// declared is set in a start if the orchestrator itself declares the queue.
+	Declared      bool `protobuf:"varint,6,opt,name=declared,proto3" json:"declared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -359,6 +361,13 @@ func (x *QueueEntry) GetPriority() int64 {
 		return x.Priority
 	}
 	return 0
+}
+
+func (x *QueueEntry) GetDeclared() bool {
+	if x != nil {
+		return x.Declared
+	}
+	return false
 }
 
 // FailedActivity says which activity has failed. Reprise only.
@@ -859,14 +868,15 @@ const file_reprise_durabletask_v1_common_proto_rawDesc = "" +
 	"\bactivity\x18Ն\x03 \x01(\v2&.reprise.durabletask.v1.FailedActivityR\bactivity\x1aU\n" +
 	"\x0fPropertiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.google.protobuf.ValueR\x05value:\x028\x01\"\xd6\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.google.protobuf.ValueR\x05value:\x028\x01\"\xf2\x02\n" +
 	"\n" +
 	"QueueEntry\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12A\n" +
 	"\x06limits\x18\x03 \x01(\v2).reprise.durabletask.v1.QueueEntry.LimitsR\x06limits\x12\x1a\n" +
 	"\bprepared\x18\x04 \x01(\x03R\bprepared\x12\x1a\n" +
-	"\bpriority\x18\x05 \x01(\x12R\bpriority\x1a\xa4\x01\n" +
+	"\bpriority\x18\x05 \x01(\x12R\bpriority\x12\x1a\n" +
+	"\bdeclared\x18\x06 \x01(\bR\bdeclared\x1a\xa4\x01\n" +
 	"\x06Limits\x12\x17\n" +
 	"\aper_key\x18\x01 \x01(\x03R\x06perKey\x12\x15\n" +
 	"\x06in_all\x18\x02 \x01(\x03R\x05inAll\x12\x1f\n" +

@@ -15,13 +15,13 @@ import (
 type Mail struct{ To, Text string }
 
 // SendMail returns the number that the mail server has given the mail.
-var SendMail = reprise.NewActivity[Mail, int]("mail.send", reprise.Retry(5, time.Second), reprise.Timeout(30*time.Second))
+var SendMail = reprise.NewActivity[Mail, int]("mail.send", reprise.Retry(5, time.Second), reprise.Timeout(30*time.Second)).
+	JobsInQueue(reprise.NewQueue("mail", reprise.InAll(5)), nil)
 
 func bind(r *reprise.Registry, server outside.World) {
 	reprise.Bind(r, SendMail, func(ctx context.Context, m Mail) (int, error) {
 		return server.Post(ctx, "/mails", m) // sends reprise.Attempt(ctx).Key along
 	})
-	reprise.LimitActivity(r, SendMail, reprise.ActivityLimits{AtOncePerCluster: 5})
 }
 
 // welcome returns when the job is stored. It sends one mail to each user, however often it is called.

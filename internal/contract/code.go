@@ -70,8 +70,11 @@ type EpisodeRequest struct {
 	Name    string
 	Version string
 	// NeedsVersion is set for the first episode of an instance that was started without a version. If that episode
-	// [GivesVersion], it may leave all messages but the start unrecorded.
+	// [SetsUp], it may leave all messages but the start unrecorded.
 	NeedsVersion bool
+	// NeedsSetup is set for the first episode of a first execution, which may get its queue and tags in the same way.
+	// A leader of release 0.6 does not set it.
+	NeedsSetup bool
 	// Episodes is the number of recorded episodes. An executor may continue a kept
 	// execution only if that has run exactly as many. Otherwise it replays History.
 	Episodes int64
@@ -131,16 +134,16 @@ type EpisodeRequest struct {
 	Tentative bool
 }
 
-// DefaultVersionPatch tells the episode that gives a default version from one in which the user's code chooses a version.
-const DefaultVersionPatch = patches.DefaultVersion
+// SetupPatch tells the episode that sets a run up from one in which the user's code continues as new.
+const SetupPatch = patches.DefaultVersion
 
-// GivesVersion reports whether an episode continues as new only to give the start its default version.
-func GivesVersion(e history.Episode) bool {
-	if end := e.Completion(); end == nil || end.NextVersion == "" || len(e.Decided) != 2 {
+// SetsUp reports whether an episode continues as new only to give the start its default version, its queue or its tags.
+func SetsUp(e history.Episode) bool {
+	if end := e.Completion(); end == nil || end.Status != history.ContinuedAsNew || len(e.Decided) != 2 {
 		return false
 	}
 	mark, ok := e.Decided[0].Body.(*history.PatchApplied)
-	return ok && mark.Patch == DefaultVersionPatch
+	return ok && mark.Patch == SetupPatch
 }
 
 // Origin decides which releases may run an execution.

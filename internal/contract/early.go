@@ -62,7 +62,7 @@ func (e *EarlyEpisode) Bytes() int { return len(e.Episode) + 8*len(e.PassesOn) }
 // Foresees reports whether the worker has run what a request asks of the copy with a mark. The leader answers for
 // the events.
 func (e *EarlyEpisode) Foresees(r *EpisodeRequest, mark uint64) bool {
-	plain := !r.LetFail && !r.Untried && !r.NeedsVersion && !r.Guarded && r.TooLarge == "" && r.Overrun == nil && r.NewFields == nil && r.Kept == nil
+	plain := !r.LetFail && !r.Untried && !r.NeedsVersion && !r.NeedsSetup && !r.Guarded && r.TooLarge == "" && r.Overrun == nil && r.NewFields == nil && r.Kept == nil
 	return plain && len(e.Episode) > 0 && mark != 0 && e.From == mark && e.Level == r.FormatLevel
 }
 

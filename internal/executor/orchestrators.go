@@ -165,16 +165,20 @@ func (e *Orchestrators) AbandonedLocals() int { return e.activities.Abandoned() 
 // [Options.TurnLimit] is logged. If ctx is done when the code yields, the outcome is
 // discarded and the execution is not kept.
 func (e *Orchestrators) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
-	if req.NeedsVersion {
-		if version := e.registry.DefaultVersionOf(req.Name); version != "" {
-			return e.giveVersion(ctx, req, version)
-		}
+	s, err := e.setupOf(ctx, &req)
+	if err != nil {
+		return history.Episode{}, err
+	}
+	if s.differs {
+		return e.setUp(ctx, req, s)
 	}
 	program, err := e.registry.OrchestratorOf(req.Name, req.Version)
 	if err != nil {
 		return history.Episode{}, fmt.Errorf("%w: %w", contract.ErrUnbound, err)
 	}
-	return e.episodeOf(ctx, req, program)
+	episode, err := e.episodeOf(ctx, req, program)
+	episode.Setup = s.told
+	return episode, err
 }
 
 func (e *Orchestrators) episodeOf(ctx context.Context, req contract.EpisodeRequest, program engine.Program) (history.Episode, error) {
@@ -195,24 +199,6 @@ func (e *Orchestrators) episodeOf(ctx context.Context, req contract.EpisodeReque
 	}
 	e.end(ctx, t, kept, err)
 	return episode, e.reportPanic(&req, asCodecError(err))
-}
-
-// giveVersion gives a new instance a version by continuing as new. So its record has the version, and lists, counts
-// and the choice of a host need to know nothing of defaults.
-//
-// The episode takes only the start. If it carried the other messages over, events would overtake updates.
-func (e *Orchestrators) giveVersion(ctx context.Context, req contract.EpisodeRequest, version string) (history.Episode, error) {
-	messages := len(req.Arrived) - 1 // behind OrchestratorStarted
-	req.Arrived = req.Arrived[:min(len(req.Arrived), 2)]
-	episode, err := e.episodeOf(ctx, req, func(h *engine.Handle) (history.Payload, *history.Failure) {
-		h.Rules().Patched(contract.DefaultVersionPatch)
-		h.ContinueAsNew(h.Started().Input, version)
-		return nil, nil
-	})
-	for i := 1; i < messages; i++ {
-		episode.Unrecorded = append(episode.Unrecorded, history.UnrecordedUpdate{Index: i})
-	}
-	return episode, err
 }
 
 // run runs an episode.

@@ -125,7 +125,7 @@ var Table = map[string]Row{
 	TurnFull:       {0, 0, "the episode has no room for the next step; its name follows"},
 	Skipped:        {0, 0, "a wait has skipped a message; its number and the reason follow"},
 	CodecError:     {0, 0, "the codec has failed; package codecs has the forms"},
-	DefaultVersion: {0, 0, "the run continues with the default version of its orchestrator"},
+	DefaultVersion: {0, 0, "the run continues with the default version, the queue or the tags of its orchestrator"},
 	RequestKey:     {8, 0, "the idempotency key of a durable HTTP call follows"},
 	RefusedResult:  {8, 0, "a result from outside did not fit; its task and the reason follow"},
 }

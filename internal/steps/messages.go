@@ -53,6 +53,7 @@ type Request struct {
 	LetFail      bool `msgpack:",omitempty"`
 	Untried      bool `msgpack:",omitempty"`
 	NeedsVersion bool `msgpack:",omitempty"`
+	NeedsSetup   bool `msgpack:",omitempty"`
 
 	NewFields *codecs.NewFields `msgpack:",omitempty"`
 

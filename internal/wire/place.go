@@ -10,7 +10,7 @@ func FromQueueEntry(e *history.QueueEntry) *durabletask.QueueEntry {
 	if e == nil {
 		return nil
 	}
-	m := &durabletask.QueueEntry{Queue: e.Queue, Key: e.Key, Priority: int64(e.Priority)}
+	m := &durabletask.QueueEntry{Queue: e.Queue, Key: e.Key, Priority: int64(e.Priority), Declared: e.Declared}
 	if l := e.Limits; l != nil {
 		m.Limits = &durabletask.QueueEntry_Limits{
 			PerKey: int64(l.PerKey), InAll: int64(l.InAll), MaxWaiting: int64(l.MaxWaiting), WhenFull: uint32(l.WhenFull), FreeWhileWaiting: l.FreeWhileWaiting,
@@ -24,7 +24,7 @@ func QueueEntry(m *durabletask.QueueEntry) *history.QueueEntry {
 	if m == nil {
 		return nil
 	}
-	e := &history.QueueEntry{Queue: m.GetQueue(), Key: m.GetKey(), Priority: int(m.GetPriority())}
+	e := &history.QueueEntry{Queue: m.GetQueue(), Key: m.GetKey(), Priority: int(m.GetPriority()), Declared: m.GetDeclared()}
 	if l := m.GetLimits(); l != nil {
 		e.Limits = &history.QueueLimits{
 			PerKey: int(l.GetPerKey()), InAll: int(l.GetInAll()), MaxWaiting: int(l.GetMaxWaiting()), WhenFull: history.WhenFull(min(l.GetWhenFull(), 255)),

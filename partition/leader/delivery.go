@@ -32,6 +32,8 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 		return dl.deliverToOwner(sent, body, m)
 	} else if ok && (body.For != "" || body.Op == history.QueueProbe) {
 		return dl.passOn(sent, *body, m)
+	} else if ok && body.Op == history.QueueAnnounce {
+		return dl.deliverAnnouncement(sent, *body, m)
 	}
 	in, err := dl.instances.load(api.InstanceRef{Hub: sent.Hub, ID: sent.To})
 	if err != nil {
@@ -107,6 +109,14 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 		return nil
 	}
 	note := use.note
+	started, err := dl.instances.declared.withQueue(dl.base, in.ref.Hub, started)
+	if err != nil {
+		return err
+	}
+	if started.Queue.LacksKey() { // the sender may still have the event
+		started = new(*started)
+		m.Event.Body = started
+	}
 	seed, err := dl.instances.createSeeded(in, started, use)
 	if err != nil {
 		return err
@@ -127,7 +137,7 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 	if started.ScheduledStart.After(dl.now) {
 		return dl.episodes.scheduleStart(in, m)
 	}
-	if started.Queue != nil {
+	if in.record.Place != nil {
 		return dl.episodes.enqueue(in, m, nil, !m.passed)
 	}
 	return dl.instances.post(in, m)

@@ -233,7 +233,8 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 	j.request = contract.EpisodeRequest{
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version, LetFail: in.record.LetFail,
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
-		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in), NeedsVersion: in.record.NeedsVersion(),
+		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in),
+		NeedsVersion: partition.NeedsVersion(in.record), NeedsSetup: partition.NeedsSetup(in.record),
 		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.notes.unnoted.remove(localAttemptOf(in)),
 		Overrun: in.overrun(), Guarded: in.record.IsClaiming(), Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
 		Asked: &j.asked, LostEnd: &j.lostEnd, Early: early, Sent: sent,
@@ -435,6 +436,9 @@ func (ep *episodes) finish(in *loadedInstance, j *job) error {
 		}
 		return ep.handleFailure(in, j)
 	}
+	if ended, err := ep.endInSetup(in, j); ended || err != nil {
+		return err
+	}
 	shortenRefusals(j.episode.Unrecorded)
 	return ep.record(in, j, whyTooLarge(in.addr, in.record, j.episode, ep.cfg.payloadLimit()))
 }
@@ -452,6 +456,9 @@ func (ep *episodes) whyInvalid(in *loadedInstance, j *job) (why, err error) {
 	}
 	if !validUnrecorded(j) {
 		return fmt.Errorf("%w: the episode leaves out messages that are not updates", partition.ErrUnsupported), nil
+	}
+	if !j.fitsSetup(in.record) {
+		return fmt.Errorf("%w: the episode runs outside of the queue that it declares", partition.ErrUnsupported), nil
 	}
 	err = partition.ValidateSections(&ep.state, in.addr, in.record, inboxMessages(j.messages), j.episode)
 	switch {
@@ -497,6 +504,8 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 		return ep.workerLines.putBack(in)
 	case errors.Is(j.err, contract.ErrNoLocal):
 		return ep.parking.parkAbandoned(j)
+	case contract.ReasonOf(j.err).Code == reason.NeedsUpgrade && !errors.Is(j.err, contract.ErrNoLocal):
+		return ep.parking.parkUntilRoom(in, &noRoomError{partition.BelowLevel, j.err.Error()})
 	case errors.Is(j.err, contract.ErrUnbound):
 		if errors.Is(j.err, contract.ErrOtherRelease) {
 			ep.parking.resumed(in) // it says nothing about the others

@@ -238,12 +238,15 @@ func (x *fakeExecutor) Episode(ctx context.Context, req contract.EpisodeRequest)
 	case broken:
 		return history.Episode{}, &history.NondeterminismError{EventIndex: 3, Recorded: "activity a", Decided: "activity b", Site: "code.go:12"}
 	}
+	if name == "declared" && req.NeedsSetup {
+		return setUpDeclared(req), nil
+	}
 	past, err := req.History(ctx)
 	if err != nil {
 		return history.Episode{}, err
 	}
 	arrived, unrecorded := refuse(req)
-	program, loud := strings.CutPrefix(req.Name, "loud:")
+	program, loud := strings.CutPrefix(strings.Replace(req.Name, "declared:", "seq:", 1), "loud:")
 	run, err := replay(program, append(past, arrived...))
 	if loud {
 		run.Published = []history.Published{{Stream: "s", Value: fmt.Append(nil, "p", req.Episodes)}}

@@ -31,6 +31,7 @@ type instances struct {
 	overflows   overflows
 	workerLines *workerLines
 	tentative   tentativeStarts
+	declared    declaredQueues
 	retried     int               // of those in runnable: parked instances that are tried again
 	unstored    []waitingInstance // have messages that are only in memory, oldest first
 	resting     []restingInstance // wait after an episode that failed, the next one first

@@ -24,7 +24,7 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, sent *partition.OutboxM
 		}
 		dl.noteMismatch(in, started.Name)
 		if m.Event.Body, m.Event.Extra = event, nil; started.ReplacesEnded {
-			note := history.Note{With: started}
+			note := history.Note{With: withoutUnknownKey(started)}
 			if !started.Deadline.IsZero() {
 				note.Timeout = started.Deadline.Sub(dl.now)
 			}

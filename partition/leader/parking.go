@@ -146,7 +146,11 @@ const maxTried = 8
 
 // parkAs parks an instance. programs could not continue it.
 func (pk *parking) parkAs(in *loadedInstance, p partition.Parked, programs []string) error {
-	p = p.Stored()
+	if p = p.Stored(); p.HoldsOnlyThisRun() {
+		if err := pk.episodes.stepAside(in); err != nil {
+			return err
+		}
+	}
 	before := in.record.Parked
 	stays := before.Cause == p.Cause && before.Name == p.Name && before.Version == p.Version
 	var tried []string

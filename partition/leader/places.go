@@ -31,6 +31,12 @@ func (ls *lanes) orderInQueue(m *partition.OutboxMessage) error {
 	case *history.QueueMessage:
 		b.Ordered = b.Ordered || b.Op.ForOwner()
 	case *history.ExecutionStarted, *history.ExecutionRewound:
+		if started, ok := b.(*history.ExecutionStarted); ok {
+			var err error
+			if m.Event.Body, err = ls.instances.declared.withQueue(ls.base, m.Hub, started); err != nil {
+				return err
+			}
+		}
 		ask, err := partition.AskAhead(m, ls.now)
 		if ask == nil {
 			return err
@@ -81,6 +87,9 @@ func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse, waited bool) erro
 		fx.Sent[0].Event.Body.(*history.QueueMessage).OldLimits = true
 	}
 	ep.timers.addAll(fx.Armed)
+	if in.record.IsSuspended() {
+		fx.Sent = append(fx.Sent, partition.StepAside(&ep.state, in.addr, in.record, ep.now)...)
+	}
 	if err := ep.lanes.send(fx.Sent); err != nil {
 		return err
 	}
@@ -90,9 +99,15 @@ func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse, waited bool) erro
 	return partition.SaveRecord(&ep.state, in.addr, in.record)
 }
 
-// refuseRun fails an instance that gets no place. If a parent hears of that, nothing of the instance stays. Otherwise
-// it does, because it is all that tells of the refusal. It also stays if it has inherited steps to check, or unread events.
+// refuseRun fails an instance for which the owner has no ticket.
 func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
+	partition.ForgetTicket(&ep.state, in.addr, in.record)
+	return ep.failUnbegun(in, why)
+}
+
+// failUnbegun fails an instance that gets no place. If a parent hears of that, nothing of the instance stays. Otherwise
+// it does, because it is all that tells of the refusal. It also stays if it has inherited steps to check, or unread events.
+func (ep *episodes) failUnbegun(in *loadedInstance, why *history.Failure) error {
 	deletion := partition.Unqueued
 	if in.record.Status == history.Pending && in.record.HistoryOf == "" { // before the first commit, a local activity gets no key
 		deletion = partition.NeverRan
@@ -100,7 +115,6 @@ func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
 	if r := in.record; r.Parent != nil && r.Parent.Operation == "" && r.Status == history.Pending && ep.knowsAllOf(in) {
 		why = why.AsNotBegun() // so a rewind of the parent can tell it from a purged child
 	}
-	partition.ForgetTicket(&ep.state, in.addr, in.record)
 	if err := ep.endByServer(in, &history.ExecutionCompleted{Status: history.Failed, Failure: why}, nil); err != nil {
 		return err
 	}
@@ -208,7 +222,11 @@ func (ep *episodes) timeOutInQueue(in *loadedInstance) error {
 
 // addPlace adds the wait for a place. Only the owner of the queue knows more.
 func (cs *causes) addPlace(p *partition.Place) {
-	if p.Waits() {
+	if p.LacksKey() {
+		if p.State != partition.PlaceNone {
+			cs.add(history.Cause{Kind: history.WaitsForQueue, Target: p.Entry.Queue, Since: cs.since, State: history.QueueKeyUnknown})
+		}
+	} else if p.Waits() {
 		cs.add(history.Cause{Kind: history.WaitsForQueue, Target: p.Entry.Queue, Since: p.Since, Queue: &history.QueuePosition{Key: p.Entry.Key, Priority: p.Entry.Priority}})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // queueOf reads QUEUE.KEY.PLACES, with ".refuse", ".evict" or ".evict-all" for a full key. Without PLACES, only the name
@@ -27,6 +28,19 @@ func queueOf(text string) *history.QueueEntry {
 		}[parts[3]]
 	}
 	return e
+}
+
+// setUpDeclared is the first episode of "declared", which is "seq" in queue q. Its input is its key.
+func setUpDeclared(req contract.EpisodeRequest) history.Episode {
+	input := req.Arrived[1].Body.(*history.ExecutionStarted).Input
+	episode := history.Episode{Setup: &history.Setup{Queue: queueOf("q." + string(input) + ".1")}, Decided: []history.Event{
+		{ID: 0, Body: &history.PatchApplied{Patch: contract.SetupPatch}},
+		{ID: 1, Body: &history.ExecutionCompleted{Status: history.ContinuedAsNew, Result: input}},
+	}}
+	for i := 1; i < len(req.Arrived)-1; i++ {
+		episode.Unrecorded = append(episode.Unrecorded, history.UnrecordedUpdate{Index: i})
+	}
+	return episode
 }
 
 // queuedChild calls a child with one activity, in the queue that its argument names. The input is the child's ID.

@@ -147,5 +147,8 @@ func (l *Leader) QueuePosition(ctx context.Context, req api.PositionRequest) (a 
 
 // deleteQueues deletes queues of a task hub whose runs have all released their tickets.
 func (d *hubDeletion) deleteQueues(hub history.TaskHub) (int, error) {
+	if n, err := d.instances.declared.deleteAll(d.base, hub); n > 0 || err != nil {
+		return n, err
+	}
 	return partition.DeleteIdleQueues(&d.state, d.cfg.Partition, hub)
 }

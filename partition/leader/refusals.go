@@ -2,7 +2,6 @@ package leader
 
 import (
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -11,10 +10,10 @@ import (
 
 // validUnrecorded reports whether the episode of a job leaves out nothing but updates that it
 // was given, in their order. An update without a failure may be left out only behind the end.
-// A pause, and a turn that gives the default version, may leave out any message that the code has not reached.
+// A pause, and a turn that sets its run up, may leave out any message that the code has not reached.
 func validUnrecorded(j *job) bool {
 	last, end := -1, j.episode.Completion()
-	stopsEarly := j.episode.Paused() || j.request.NeedsVersion && contract.GivesVersion(j.episode)
+	stopsEarly := j.episode.Paused() || j.setsUp()
 	for _, u := range j.episode.Unrecorded {
 		if u.Index <= last || u.Index >= len(j.messages) {
 			return false

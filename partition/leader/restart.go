@@ -45,7 +45,7 @@ func (l *Leader) Origin(ctx context.Context, req api.OriginRequest) (api.StartRe
 // copyStart sets what the start has in common with an earlier one, which was made at the given time.
 func copyStart(r *api.StartRequest, rec *partition.Record, started *history.ExecutionStarted, created time.Time) {
 	r.Name, r.Version, r.Input, r.Tags = started.Name, started.Version, started.Input, started.Tags
-	r.Replaces, r.Queue = api.Run(rec.StartedAs()), rec.Place.Queue()
+	r.Replaces, r.Queue = api.Run(rec.StartedAs()), rec.Place.KnownQueue()
 	if !started.Deadline.IsZero() {
 		r.Timeout = max(started.Deadline.Sub(later(created, started.ScheduledStart)), time.Nanosecond)
 	}

@@ -175,7 +175,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	if run := in.record.StartedAs(); in.record.WasUnclear && run != note.Unclear && run != rewound.Start.ExecutionID {
 		in.record.FollowsUnclear = true
 	}
-	in.record.AdoptedInFirst = in.record.Version == "" && in.record.InFirstExecution()
+	in.record.AdoptedInFirst = (in.record.Version == "" || dl.cfg.formatLevel() >= history.SetupLevel) && in.record.InFirstExecution()
 	if err := partition.Adopt(&dl.state, in.addr, in.record, rewound.Start); err != nil {
 		return err
 	}

@@ -74,6 +74,9 @@ func (r *startCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if !r.ScheduledStart.After(l.now) && r.answer == nil && l.refuseIfBehind(q, r.Name) {
 		return nil
 	}
+	if err := r.findQueue(l); err != nil {
+		return err
+	}
 	if r.Queue != nil {
 		if admitted, err := r.admit(l, q, in); err != nil || !admitted {
 			return err
@@ -125,13 +128,15 @@ func (r *startCommand) started() *history.ExecutionStarted {
 }
 
 // create gives an instance a new execution, which replaces one that has ended. The caller must
-// give the instance the message with started next.
+// give the instance the message with started next. An unknown key is taken out of started.
 func (is *instances) create(in *loadedInstance, started *history.ExecutionStarted) {
 	if in.record != nil {
 		in.replaced = in.record
 		in.tail = nil
 	}
-	in.record = partition.NewRecord(started, is.now)
+	if in.record = partition.NewRecord(started, is.now); started.Queue.LacksKey() {
+		started.Queue = nil
+	}
 	if in.replaced != nil && in.replaced.KeptForCheck() {
 		in.record.InheritChecks(in.replaced)
 	}

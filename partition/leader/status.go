@@ -159,7 +159,7 @@ func describe(ref api.InstanceRef, rec *partition.Record) api.Instance {
 	return api.Instance{
 		Ref: ref, Execution: rec.Execution, Name: rec.Name, Version: rec.Version, Status: rec.ShownStatus(),
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
-		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
+		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.KnownQueue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.Parent != nil, Restarts: rec.Restarts,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, SuspendsChildren: rec.SuspendsChildren,
 		Ancestors: rec.Ancestors, FirstCreated: rec.FirstCreated, ForkOf: rec.ForkOf, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, Begun: rec.Status != history.Pending,

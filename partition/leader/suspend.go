@@ -169,6 +169,9 @@ func (ep *episodes) suspend(in *loadedInstance, reason string) error {
 	in.suspendsSoon = false
 	ep.parking.probeAnother(in)
 	ep.cfg.Executor.Forget(ep.instances.key(in))
+	if err := ep.stepAside(in); err != nil {
+		return err
+	}
 	row, err := partition.Suspend(&ep.state, in.addr, in.record, reason, inboxMessages(in.messages), ep.now)
 	if err != nil {
 		return err

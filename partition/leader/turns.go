@@ -83,7 +83,11 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 		in.scanned = inboxScan{}
 	}
 	in.extraTurn, t.LostUntil = false, ep.lostUntil(in.record, t)
-	t.OnlyVersion = in.record.Status == history.Pending && in.record.NeedsVersion() && contract.GivesVersion(t.Episode)
+	t.OnlySetup = in.record.Status == history.Pending && contract.SetsUp(t.Episode)
+	release, err := ep.changePlace(in, &t)
+	if err != nil {
+		return fx, err
+	}
 	t.Payloads, t.Compact = &in.payloads, ep.cfg.formatLevel() >= partition.CompactLevel
 	if err := ep.instances.keepSkipped(in, t); err != nil {
 		return fx, err
@@ -130,7 +134,7 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 			return fx, err
 		}
 	}
-	return fx, ep.lanes.send(fx.Sent)
+	return fx, ep.lanes.send(append(fx.Sent, release...))
 }
 
 // addTail notes that the open entry adds rows to the end of an instance's history. A nil row does not count.

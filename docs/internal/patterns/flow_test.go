@@ -25,6 +25,25 @@ func approveInQueue(o *reprise.Orchestration, order Order) (_ Receipt, err error
 	return Charge.Call(o, order)
 }
 
+func TestDeclaredQueue(t *testing.T) {
+	type Doc struct {
+		Customer string
+		Urgency  int
+	}
+	type Result = Receipt
+	var Documents = reprise.NewQueue("documents", reprise.PerKey(3), reprise.InAll(200))
+
+	var Process = reprise.NewOrchestrator[Doc, Result]("process").
+		InQueue(Documents, func(d Doc) reprise.Place { return reprise.Place{Key: d.Customer, Priority: d.Urgency} }).
+		WithTags(func(d Doc) map[string]string { return map[string]string{"customer": d.Customer} })
+	exploretest.Run(t, func(x *exploretest.Trial) {
+		exploretest.Effect(x, Charge, Receipt{"paid"})
+		reprise.Bind(x.Registry, Process, func(o *reprise.Orchestration, _ Doc) (Result, error) { return Charge.Call(o, lamp) })
+		_, ok := exploretest.Execute(x, reprise.NewOrchestrator[Doc, Result](Process.Name()), Doc{Customer: "acme"})
+		paid(x, ok)
+	})
+}
+
 func TestQueueFromClient(t *testing.T) {
 	exploretest.Run(t, func(x *exploretest.Trial) {
 		Agent, req, tenant := program(x, approveInQueue), lamp, "acme"

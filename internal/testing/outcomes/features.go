@@ -187,9 +187,10 @@ const (
 	Belated        Feature = "Belated"     // the repairs come when all runs have ended
 	RefuseWhenFull Feature = "RefuseWhenFull"
 	TwoPlaces      Feature = "TwoPlaces"
-	Frees          Feature = "Frees"  // the queue has FreeWhileWaiting, and a run that is Aside waits for an event instead
-	Untidy         Feature = "Untidy" // the loop does not cancel the waits that have lost
-	Racing         Feature = "Racing" // it uses Race instead of First
+	Frees          Feature = "Frees"    // the queue has FreeWhileWaiting, and a run that is Aside waits for an event instead
+	Declared       Feature = "Declared" // the orchestrator declares the queue, and most senders do not know that
+	Untidy         Feature = "Untidy"   // the loop does not cancel the waits that have lost
+	Racing         Feature = "Racing"   // it uses Race instead of First
 	Bursts         Feature = "Bursts"
 	CatchesUp      Feature = "CatchesUp" // the schedule runs all missed times
 	Accrues        Feature = "Accrues"   // each run bills the time since the last result, so nobody allows repeats
@@ -419,6 +420,8 @@ var catalog = []struct {
 	{role: asSetting, percent: 15, all: features{Attachments}},
 	{role: asSetting, percent: 30, all: features{Ambush}},
 	{role: asSetting, percent: 50, all: features{LostDisk}},
+
+	{role: inScene, percent: 60, all: features{Declared}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
@@ -427,7 +430,7 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Chat: {features{RunAndRaise, Raise, RunAndUpdate, Signal}, features{AtEnd, Repeated, Queried, Blank, AfterEnd, Purged, ByParent, ByEntity, ByOutbox, Slow, Down},
 		features{Lingers, Tidies, Continue, RelayDies, Polls, Queued, ByParent, ByOutbox, Saves, Frees}, features{Rewind}},
 	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, Timed, AfterEnd, Aside, Urgent, Purged, Down, TakenID, ByParent, ByEntity, ByOutbox},
-		features{CancelOldest, RefuseWhenFull, TwoPlaces, Frees, RelayDies, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
+		features{CancelOldest, RefuseWhenFull, TwoPlaces, Frees, RelayDies, ByParent, ByOutbox, ByEntity, CancelAside, Belated, Declared}, features{Rewind, Fork}},
 	Ballot:    {features{Grant, Claim, Revoke, Claim}, features{Slow, Stubborn, Stalled, AtEnd}, features{Untidy, Racing}, nil},
 	Transfers: {features{Start, Signal}, features{Slow, Within, Deadline}, nil, nil},
 	Rush:      {features{Start}, features{Busy}, features{Bursts}, nil},

@@ -36,6 +36,43 @@ func lineOf(p Program) reprise.Queue {
 	return reprise.NewQueue("line"+n, limits...)
 }
 
+// contenderOf returns the orchestrator of a scene, with the declaration of its queue if it has one.
+func contenderOf(p Program, stepOf func(path string) Step) reprise.Orchestrator[string, none] {
+	if !p.has(Declared) {
+		return contender
+	}
+	return bareContender(p).InQueue(lineOf(p), func(path string) reprise.Place {
+		return reprise.Place{Key: programOf(path), Priority: int(stepOf(path).priority())}
+	})
+}
+
+func (o *order) stepOf(path string) Step { return o.steps[path] }
+
+func bareContender(p Program) reprise.Orchestrator[string, none] {
+	return reprise.NewOrchestrator[string, none]("contender-" + lineOf(p).Name())
+}
+
+// bindContenders binds an orchestrator for each queue that a scene can declare.
+func (c code) bindContenders(r *reprise.Registry) {
+	reprise.Bind(r, contender, reprise.NoOutput(c.contend))
+	stepOf := func(path string) Step { return c.order(path).stepOf(path) }
+	for _, places := range []features{{Declared}, {Declared, TwoPlaces}, {Declared, Frees}, {Declared, TwoPlaces, Frees}} {
+		for _, whenFull := range []features{nil, {CancelAside}, {CancelOldest}, {RefuseWhenFull}} {
+			reprise.Bind(r, contenderOf(Program{Scene: Line, With: slices.Concat(places, whenFull)}, stepOf), reprise.NoOutput(c.contend))
+		}
+	}
+}
+
+// contenderFor returns the orchestrator as a sender knows it. The outbox needs the declaration to keep the order of its
+// rows, and so does a sender that is to be told of a refusal.
+func (o *order) contenderFor(s Step) reprise.Orchestrator[string, none] {
+	p := o.program
+	if !p.has(Declared) || p.has(RefuseWhenFull) || o.senderOf(s) == ByOutbox || s.Path[len(s.Path)-1]%3 == 0 {
+		return contenderOf(p, o.stepOf)
+	}
+	return bareContender(p)
+}
+
 func (p Program) places() int {
 	if p.has(TwoPlaces) {
 		return 2
@@ -82,7 +119,7 @@ func (c code) contend(o *reprise.Orchestration, path string) (err error) {
 }
 
 func (o *order) playLine(ctx context.Context, e *evidence) error {
-	if _, err := client.Execute(ctx, o.client, contender, o.name, client.WithID(o.currentRoot())); err != nil {
+	if _, err := client.Execute(ctx, o.client, contenderOf(o.program, o.stepOf), o.name, client.WithID(o.currentRoot())); err != nil {
 		return err
 	}
 	for path := range o.steps {

@@ -56,7 +56,7 @@ func (c code) bindScenes(r *reprise.Registry) {
 	reprise.Bind(r, chat, reprise.NoOutput(c.chat))
 	reprise.Bind(r, linger, func(context.Context, none) (none, error) { time.Sleep(lag / 5); return none{}, nil }) // makes a last turn long
 	reprise.Bind(r, save, func(context.Context, none) (none, error) { time.Sleep(lag / 2); return none{}, nil })
-	reprise.Bind(r, contender, reprise.NoOutput(c.contend))
+	c.bindContenders(r)
 	reprise.Bind(r, limited, reprise.NoOutput(c.limited))
 	reprise.Bind(r, feed, reprise.NoOutput(c.feed))
 	reprise.Bind(r, ballot, reprise.NoOutput(c.ballot))
@@ -220,11 +220,14 @@ func (o *order) startOf(s sending) (reprise.Orchestrator[string, none], string, 
 		if s.has(TakenID) {
 			id = reprise.InstanceID(o.name)
 		}
-		opts := []client.StartOption{client.WithID(id), client.InQueue(lineOf(o.program), o.name), client.WithPriority(int(s.priority()))}
+		opts := []client.StartOption{client.WithID(id)}
+		if !o.program.has(Declared) {
+			opts = append(opts, client.InQueue(lineOf(o.program), o.name), client.WithPriority(int(s.priority())))
+		}
 		if s.has(Timed) {
 			opts = append(opts, client.WithStartAt(s.from))
 		}
-		return contender, s.Path, opts
+		return o.contenderFor(s.Step), s.Path, opts
 	}
 	opts := []client.StartOption{client.WithID(reprise.InstanceID(o.name)), client.ReplaceExisting(history.Completed)}
 	if o.program.has(Queued) {
@@ -322,7 +325,7 @@ func (c code) forward(from reprise.Sender, paths []string) (children []reprise.F
 		s := o.steps[path]
 		d, in, _ := o.startOf(sending{Step: s})
 		opts := []reprise.ChildOption{reprise.ChildID(reprise.InstanceID(in))}
-		if o.program.has(Line, Queued) {
+		if o.program.has(Line, Queued) && !o.program.has(Declared) {
 			opts = append(opts, reprise.InQueue(lineOf(o.program), o.name), reprise.Priority(s.priority()))
 		}
 		switch parent, ok := from.(*reprise.Orchestration); {

@@ -249,7 +249,13 @@ func (w *placeWatch) flaw() string {
 			underWay[m.seat] = underWay[m.seat] || m.number > w.reports[m.to].received[from]
 		}
 		for id, rec := range r.runs {
-			if rec.Place == nil {
+			if (rec.Place == nil || rec.Place.LacksKey()) && strings.HasPrefix(rec.Name, lodgerPrefix) && (rec.Episodes == 0 || rec.Status.Ended()) {
+				if passed := w.passed(rec); passed != "" {
+					return fmt.Sprintf("%s has a place, although the key of the earlier %s is not known", passed, id)
+				}
+				continue
+			}
+			if rec.Place == nil || rec.Place.LacksKey() {
 				return fmt.Sprintf("%s is in no queue: %v", id, rec)
 			}
 			s := seat{rec.Place.Entry.Queue, rec.Place.Entry.Key, id}
@@ -298,6 +304,23 @@ func misplaced(rec *partition.Record) string {
 		return "keeps a place that it does not need"
 	case fmt.Sprint(p.Entry.Priority) != rec.Tags[rankTag]:
 		return "has lost its priority " + rec.Tags[rankTag]
+	}
+	return ""
+}
+
+// passed returns a run that has overtaken one whose key is not known, or "". A run that was started before its partition
+// knew of the queue has its creation time as its age, and other orchestrators may have passed it then.
+func (w *placeWatch) passed(earlier *partition.Record) history.InstanceID {
+	p := earlier.Place
+	if !earlier.HasPlace() || p.Age == 0 || int64(p.Age) == earlier.Created.UnixNano() {
+		return ""
+	}
+	for _, r := range w.reports {
+		for id, rec := range r.runs {
+			if rec.HasPlace() && !rec.Place.LacksKey() && rec.Place.Entry.Queue == p.Entry.Queue && rec.Place.Age > p.Age {
+				return id
+			}
+		}
 	}
 	return ""
 }

@@ -54,7 +54,8 @@ type stay struct {
 	Priority int32
 	Again    bool // it continues as new
 	Fails    bool
-	Child    int // only for its parent: the number of its ID
+	Lodges   bool // it is a run of one of the lodgers
+	Child    int  // only for its parent: the number of its ID
 }
 
 var (
@@ -63,9 +64,34 @@ var (
 	knock = reprise.NewEvent[reprise.None]("sim.knock")
 )
 
+// lodgers are guests that declare their queue, by its index. Their starts name none.
+var lodgers = map[int]reprise.Orchestrator[stay, reprise.None]{
+	0: reprise.NewOrchestrator[stay, reprise.None](lodgerPrefix + "waits"),
+	2: reprise.NewOrchestrator[stay, reprise.None](lodgerPrefix + "frees"),
+	5: reprise.NewOrchestrator[stay, reprise.None](lodgerPrefix + "refuses"),
+	6: reprise.NewOrchestrator[stay, reprise.None](lodgerPrefix + "evicts"),
+}
+
+const lodgerPrefix = "sim.lodger."
+
+func (s stay) orchestrator() reprise.Orchestrator[stay, reprise.None] {
+	if s.Lodges {
+		return lodgers[s.Queue]
+	}
+	return guest
+}
+
 func bindQueues(r *reprise.Registry) {
 	reprise.Bind(r, guest, runGuest)
+	for i, q := range simQueues {
+		if d, ok := lodgers[i]; ok {
+			reprise.Bind(r, d.InQueue(q, func(s stay) reprise.Place { return reprise.Place{Key: s.Key, Priority: int(s.Priority)} }), runGuest)
+		}
+	}
 	reprise.Bind(r, usher, func(o *reprise.Orchestration, s stay) (reprise.None, error) {
+		if s.Lodges {
+			return s.orchestrator().Call(o, s, reprise.ChildID(queuedRef(s.Child).ID), reprise.ChildTags(s.tags()))
+		}
 		return guest.Call(o, s, reprise.InQueue(simQueues[s.Queue], s.Key), reprise.ChildID(queuedRef(s.Child).ID),
 			reprise.Priority(s.Priority), reprise.ChildTags(s.tags()))
 	})
@@ -90,7 +116,7 @@ func runGuest(o *reprise.Orchestration, s stay) (none reprise.None, err error) {
 		return none, err
 	case s.Again:
 		s.Again = false
-		return none, guest.ContinueAsNew(o, s)
+		return none, s.orchestrator().ContinueAsNew(o, s)
 	case s.Fails:
 		return none, errFatal
 	}
@@ -133,6 +159,8 @@ func (c *client) queueRequest() func(context.Context, caller, api.RequestIdentit
 	s.Leaves = s.Queue < leavingQueues && c.rng.IntN(2) == 0
 	s.Asks = simQueues[s.Queue].Limits().FreeWhileWaiting && c.rng.IntN(4) > 0
 	s.Priority = []int32{0, 0, 0, -100, 1, 100}[c.rng.IntN(6)]
+	_, declares := lodgers[s.Queue]
+	s.Lodges = declares && c.rng.IntN(2) == 0
 	input, err := json.Marshal(s)
 	if err != nil {
 		panic(err)
@@ -142,6 +170,9 @@ func (c *client) queueRequest() func(context.Context, caller, api.RequestIdentit
 	entry := &history.QueueEntry{Queue: q.Name(), Key: s.Key, Priority: int(s.Priority)}
 	if c.rng.IntN(5) > 0 {
 		entry.Limits = new(q.Limits())
+	}
+	if s.Lodges {
+		entry = nil
 	}
 	change := history.QueueChange{Queue: q.Name(), Paused: new(c.rng.IntN(4) == 0), Reset: true}
 	if c.rng.IntN(2) == 0 {
@@ -180,7 +211,7 @@ func (c *client) queueRequest() func(context.Context, caller, api.RequestIdentit
 				err = node.Raise(ctx, api.RaiseRequest{Instance: ref, Name: knock.Name(), Identity: who})
 			}
 		default:
-			_, err = node.StartInstance(ctx, api.StartRequest{Instance: own, Name: guest.Name(), Input: input, Execution: execution, Identity: who, Tags: s.tags(), Queue: entry, Reuse: api.DefaultReuse()})
+			_, err = node.StartInstance(ctx, api.StartRequest{Instance: own, Name: s.orchestrator().Name(), Input: input, Execution: execution, Identity: who, Tags: s.tags(), Queue: entry, Reuse: api.DefaultReuse()})
 		}
 		return err
 	}

@@ -49,10 +49,7 @@ func (k queueKeys) bookingKey(key string, at history.QueueAge, t ticketName) []b
 
 // takeBooking records a [history.QueueBook]. known is the run's ticket, if it is in line already.
 func (o *queueOwner) takeBooking(k *queueKeyRow, t, known *ticketRow, m *history.QueueMessage) error {
-	if m.Tentative {
-		answer := o.tell(k.name, t, history.QueueAccept)
-		answer.Ordered, answer.Tentative, answer.Age = true, true, m.Age
-	}
+	o.answerBooking(k, t, m)
 	if known == nil {
 		return o.book(k, t, m.Age)
 	}
@@ -61,6 +58,14 @@ func (o *queueOwner) takeBooking(k *queueKeyRow, t, known *ticketRow, m *history
 		o.writeTicket(k, known)
 	}
 	return nil
+}
+
+// answerBooking answers the booking of a starter.
+func (o *queueOwner) answerBooking(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) {
+	if m.Tentative {
+		answer := o.tell(k.name, t, history.QueueAccept)
+		answer.Ordered, answer.Tentative, answer.Age = true, true, m.Age
+	}
 }
 
 // book writes a booking, unless unbook has left a newer one.
@@ -147,6 +152,12 @@ func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) (bool, 
 func (o *queueOwner) overtakeLater(k *queueKeyRow, t *ticketRow) error {
 	line, prefix := k.line(t.stands), o.orderPrefix(t.stands, k.name)
 	front := min(max(line.first, line.spared), t.position)
+	if !t.overtakes && t.position > front { // it is usually in order, which one ticket can show
+		before, err := o.ticketsIn(k, t.stands, t.position-1, 1)
+		if err != nil || before[0].position < t.position && before[0].rank() <= t.rank() && !before[0].overtakes {
+			return err
+		}
+	}
 	from := t.position - min(t.position-front, Page)
 	page, err := o.ticketsIn(k, t.stands, from, int(t.position-from))
 	if err != nil {

@@ -45,7 +45,7 @@ func Change(s rows.Store, a Address, c history.QueueChange, now time.Time) (Effe
 		switch creates := c.Declared != nil || cmp.Or(c.PerKey, c.InAll, c.MaxWaiting) != nil; {
 		case !o.stored && !creates:
 			return false, ErrUnknown
-		case c.Delete && o.holding+o.waiting+o.aside > 0:
+		case c.Delete && o.holding+o.waiting+o.aside+o.arrivals.count > 0:
 			return false, ErrInUse
 		case c.Delete:
 			o.queueRow = queueRow{}
@@ -83,7 +83,7 @@ func changeQueueSettings(s *history.QueueSettings, c history.QueueChange) {
 	}
 }
 
-var queueTables = []rows.Table{rows.TableQueues, rows.TableQueueKeys, rows.TableTickets, rows.TableQueueOrder, rows.TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings}
+var queueTables = []rows.Table{rows.TableQueues, rows.TableQueueKeys, rows.TableTickets, rows.TableQueueOrder, rows.TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings, rows.TableQueueArrivals}
 
 // DeleteIdle deletes some queues of a task hub that have no runs, and returns how many.
 func DeleteIdle(s rows.Store, partition uint32, hub history.TaskHub) (int, error) {

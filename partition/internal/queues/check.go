@@ -36,7 +36,7 @@ func Check(r rows.Reader, partition uint32, graces int, bad func(format string, 
 	if c.graces != 0 {
 		c.bad("queues have %d timers more than their tickets count", c.graces)
 	}
-	for _, t := range []rows.Table{rows.TableQueueKeys, rows.TableTickets, rows.TableQueueOrder, rows.TableQueueTurns, rows.TableQueueBookings} {
+	for _, t := range []rows.Table{rows.TableQueueKeys, rows.TableTickets, rows.TableQueueOrder, rows.TableQueueTurns, rows.TableQueueBookings, rows.TableQueueArrivals} {
 		found := int64(0)
 		from, to := rows.TableRange(partition, t)
 		if err := r.Scan(from, to, func(_, _ []byte) bool { found++; return true }); err != nil {
@@ -53,8 +53,8 @@ func Check(r rows.Reader, partition uint32, graces int, bad func(format string, 
 func rowsOfQueue(q *queueRow) map[rows.Table]int64 {
 	runs := q.holding + q.waiting + q.aside
 	return map[rows.Table]int64{
-		rows.TableQueueKeys: q.keys, rows.TableTickets: runs, rows.TableQueueOrder: runs, rows.TableQueueTurns: q.turnCount(),
-		rows.TableQueueBookings: q.booked,
+		rows.TableQueueKeys: q.keys, rows.TableTickets: runs + q.arrivals.count, rows.TableQueueOrder: runs, rows.TableQueueTurns: q.turnCount(),
+		rows.TableQueueBookings: q.booked, rows.TableQueueArrivals: q.arrivals.count,
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *checker) checkQueue(q *storedQueue, counted map[rows.Table]int64) error
 	if holding != q.holding || waiting != q.waiting || int64(len(keys)) != q.keys || turnCount != q.turnCount() {
 		c.bad("queue %s has holding=%d waiting=%d keys=%d turns=%d, its row says %s", q.addr, holding, waiting, len(keys), turnCount, q.describe())
 	}
-	return nil
+	return c.checkArrivals(q, keys)
 }
 
 // checkTurnOf verifies that a key that can be served has its turn, or gets it by a review.
@@ -149,7 +149,7 @@ func (c *checker) checkRunsOf(q *storedQueue, k *queueKeyRow) error {
 	if ending != k.ending || unconfirmed != k.unconfirmed || k.echoes+referred == 0 && k.undecided() > 0 {
 		c.bad("key %q of queue %s has %d ending and %d unconfirmed runs, its row says %s", k.name, q.addr, ending, unconfirmed, k.describe())
 	}
-	if evicted != k.evicted || k.runs()+k.undecided() == 0 && k.set == (history.QueueSettings{}) {
+	if evicted != k.evicted || k.runs()+k.undecided()+k.arriving == 0 && k.set == (history.QueueSettings{}) {
 		c.bad("key %q of queue %s has %d evicted runs, its row says %s", k.name, q.addr, evicted, k.describe())
 	}
 	return nil

@@ -9,6 +9,9 @@ import (
 )
 
 func (s queueStanding) String() string {
+	if s == standsArriving {
+		return "arriving"
+	}
 	if s >= standings && s.isNew() {
 		return fmt.Sprintf("waiting(%d)", s.priority())
 	}
@@ -39,7 +42,7 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 		}
 		n.stands, n.number, rest = queueStanding(rest[0]), binary.BigEndian.Uint64(rest[len(rest)-8:]), rest[1:len(rest)-8]
 	}
-	if t == rows.TableQueueFloors {
+	if t == rows.TableQueueFloors || t == rows.TableQueueArrivals {
 		if len(rest) < 8 {
 			return n, rows.ErrShortKey
 		}
@@ -54,7 +57,7 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 		}
 		n.number, rest = binary.BigEndian.Uint64(rest), rest[8:]
 	}
-	if (t == rows.TableTickets || t == rows.TableQueueBookings) && err == nil {
+	if (t == rows.TableTickets || t == rows.TableQueueBookings || t == rows.TableQueueArrivals) && err == nil {
 		var instance string
 		instance, rest, err = rows.CutText(rest)
 		n.ticket, rest = ticketName{history.InstanceID(instance), history.ExecutionID(rest)}, nil
@@ -83,13 +86,15 @@ func Describe(key, value []byte) (string, error) {
 	case rows.TableQueueKeys:
 		text, row = fmt.Sprintf("%s %q", text, n.key), &queueKeyRow{}
 	case rows.TableTickets:
-		text, row = fmt.Sprintf("%s %q %s", text, n.key, n.ticket.describe()), &ticketRow{}
+		text, row = fmt.Sprintf("%s %s %s", text, describeKey(n.key), n.ticket.describe()), &ticketRow{}
 	case rows.TableQueueOrder:
 		text, row = fmt.Sprintf("%s %q %s #%d", text, n.key, n.stands, n.number), &ticketName{}
 	case rows.TableQueueFloors:
 		text, row = fmt.Sprintf("%s %q period=%d", text, n.key, n.number), &floorRow{}
 	case rows.TableQueueBookings:
 		text, row = fmt.Sprintf("%s %q age=%d %s", text, n.key, n.number, n.ticket.describe()), &bookingRow{}
+	case rows.TableQueueArrivals:
+		return fmt.Sprintf("%s age=%d %s %s", text, n.number, describeKey(n.key), n.ticket.describe()), nil
 	default:
 		text, row = fmt.Sprintf("%s %s #%d", text, n.stands, n.number), &turnRow{}
 	}
@@ -100,6 +105,13 @@ func Describe(key, value []byte) (string, error) {
 		return "", err
 	}
 	return text + ": " + row.describe(), nil
+}
+
+func describeKey(key string) string {
+	if key == history.UnknownKey {
+		return "key-unknown"
+	}
+	return fmt.Sprintf("%q", key)
 }
 
 func (q *queueRow) describe() string {
@@ -116,7 +128,7 @@ func (q *queueRow) describe() string {
 	if q.reviews > 0 {
 		text += fmt.Sprintf(" reviews=%d from=%q", q.reviews, q.reviewFrom)
 	}
-	return text + q.priorities.describe() + describeQueueSettings(q.set)
+	return text + q.arrivals.describe() + q.priorities.describe() + describeQueueSettings(q.set)
 }
 
 func (k *queueKeyRow) describe() string {
@@ -124,9 +136,9 @@ func (k *queueKeyRow) describe() string {
 	if k.evicted > 0 {
 		text += fmt.Sprintf(" evicted=%d", k.evicted)
 	}
-	for i, n := range []int64{k.away(), k.undecided(), k.unconfirmed, k.ending, k.echoes} {
+	for i, n := range []int64{k.away(), k.undecided(), k.unconfirmed, k.ending, k.echoes, k.arriving} {
 		if n != 0 {
-			text += fmt.Sprintf(" %s=%d", [...]string{"away", "undecided", "unconfirmed", "ending", "echoes"}[i], n)
+			text += fmt.Sprintf(" %s=%d", [...]string{"away", "undecided", "unconfirmed", "ending", "echoes", "arriving"}[i], n)
 		}
 	}
 	if k.hasTurn {

@@ -7,5 +7,5 @@
 //
 // Start with owner.go. rows.go has the stored form, and rules.go the limits. priorities.go chooses among lines.
 // ages.go decides which runs newer ones displace, bookings.go orders runs with a start time, and
-// ends.go handles runs that have ended but still have a place.
+// ends.go handles runs that have ended but still have a place. arrivals.go keeps the order while keys are not known.
 package queues

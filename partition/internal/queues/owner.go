@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -46,7 +47,7 @@ func ownQueue(s rows.Store, a Address, now time.Time, step func(*queueOwner) (ch
 	case err != nil:
 		return Effects{}, fmt.Errorf("queue %s: %w", a, err)
 	case !changed:
-	case q.declared != nil || q.set != history.QueueSettings{} || q.keys > 0 || q.booked > 0:
+	case q.declared != nil || q.set != history.QueueSettings{} || q.keys > 0 || q.booked > 0 || q.arrivals.matters():
 		s.Set(q.queueKey(), encodeQueueRecord(&q.queueRow))
 	case q.stored:
 		s.Delete(q.queueKey())
@@ -61,6 +62,16 @@ func Apply(partitionOf func(history.Slot) uint32, s rows.Store, a Address, from 
 		t := &ticketRow{ticketName: ticketName{from, m.Ticket.Run}, number: m.Ticket.Number, priority: m.Entry.Priority, mustWait: m.Op == history.QueueAsk && !m.MayRefuse}
 		if m.For != "" {
 			t.instance, t.via = m.For, from
+		}
+		switch {
+		case m.Op == history.QueueDeclare:
+			o.announce(m.Entry.Key)
+			return true, nil
+		case m.Op == history.QueueAnnounced:
+			o.arrivals.unanswered = max(o.arrivals.unanswered-1, 0) // the queue may have been deleted meanwhile
+			return true, o.admitArrivals(arrivalsPerMessage)
+		case m.Entry.LacksKey():
+			return true, o.applyWithoutKey(t, m)
 		}
 		if err := m.Entry.Validate(); err != nil && m.Op == history.QueueAsk { // it can have no row
 			o.tell(m.Entry.Key, t, history.QueueRefuse).Failure = queueFailure(history.FailureNoQueue, "%v", err)
@@ -139,15 +150,8 @@ func Serve(s rows.Store, a Address, now time.Time) (Effects, error) {
 // ask answers a run that wants a place, or puts it in line. known is its earlier ticket, or nil.
 func (o *queueOwner) ask(k *queueKeyRow, t, known *ticketRow, m *history.QueueMessage) error {
 	o.declare(m)
-	if m.Ordered || o.lastAge != 0 {
-		if err := o.advanceAge(); err != nil {
-			return err
-		}
-		if t.age, t.again = min(m.Age, o.lastAge), m.Again; t.again {
-			t.asked = o.lastAge
-		} else if t.age == 0 && !m.Returning {
-			t.age = o.lastAge
-		}
+	if err := cmp.Or(o.giveAge(t, m), o.inheritRank(t)); err != nil {
+		return err
 	}
 	if known != nil || o.booked == 0 {
 		return o.enter(k, t, known, m)
@@ -163,6 +167,20 @@ func (o *queueOwner) ask(k *queueKeyRow, t, known *ticketRow, m *history.QueueMe
 	return o.enterAnew(k, t, m)
 }
 
+// giveAge gives the ticket of an ask its age.
+func (o *queueOwner) giveAge(t *ticketRow, m *history.QueueMessage) error {
+	if !m.Ordered && o.lastAge == 0 {
+		return nil
+	}
+	err := o.advanceAge()
+	if t.age, t.again = min(m.Age, o.lastAge), m.Again; t.again {
+		t.asked = o.lastAge
+	} else if t.age == 0 && !m.Returning {
+		t.age = o.lastAge
+	}
+	return err
+}
+
 // enterAnew is enter after bookings were called: one of them may have been that of the same run.
 func (o *queueOwner) enterAnew(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) error {
 	known, err := o.readTicket(k.name, t.ticketName)
@@ -175,8 +193,15 @@ func (o *queueOwner) enterAnew(k *queueKeyRow, t *ticketRow, m *history.QueueMes
 // enter gives a run a ticket, or lets it take the known one over.
 func (o *queueOwner) enter(k *queueKeyRow, t, known *ticketRow, m *history.QueueMessage) error {
 	switch {
-	case known == nil:
+	case known == nil && (m.Tentative || m.Returning):
 		return o.judge(k, t, m)
+	case known == nil: // nobody waits for the answer, so it can be judged in its order
+		if arrives, err := o.mustArrive(t); err != nil {
+			return err
+		} else if !arrives {
+			return o.judge(k, t, m)
+		}
+		o.arrive(k, t)
 	case t.via == "": // otherwise the run itself has asked since
 		if known.referred() && known.again {
 			known.age, known.mustWait = t.age, t.mustWait
@@ -233,6 +258,16 @@ func (o *queueOwner) refuse(k *queueKeyRow, t *ticketRow, why *history.Failure) 
 
 // admit puts a run in line, unless newer ones have displaced it.
 func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) error {
+	if !m.Returning {
+		if arrives, err := o.mustArrive(t); err != nil {
+			return err
+		} else if arrives {
+			t.mustWait = true
+			o.arrive(k, t)
+			o.answerAsk(k, t, m.Tentative)
+			return nil
+		}
+	}
 	displaced, err := o.isDisplaced(k, t, m.Returning)
 	if err != nil {
 		return err
@@ -279,9 +314,9 @@ func (o *queueOwner) refusal(k *queueKeyRow) *history.Failure {
 	switch l := o.limitsOf(k); {
 	case o.undeclared():
 		return queueFailure(history.FailureNoQueue, "neither code nor an operator has given queue %q limits", o.addr.Name)
-	case l.WhenFull == history.FullRefuses && limitReached(k.holding()+k.waiting()-k.ending, l.PerKey):
+	case l.WhenFull == history.FullRefuses && limitReached(k.holding()+k.waiting()+k.promised-k.ending, l.PerKey):
 		return queueFailure(history.FailureQueueFull, "queue %q has no free place for key %q; its limit is %d", o.addr.Name, k.name, l.PerKey)
-	case limitReached(k.waiting()-k.ending, l.MaxWaiting):
+	case limitReached(k.waiting()+o.promisedToWait(k)-k.ending, l.MaxWaiting):
 		return queueFailure(history.FailureQueueFull, "too many runs wait in queue %q for key %q; its limit is %d", o.addr.Name, k.name, l.MaxWaiting)
 	}
 	return nil
@@ -338,6 +373,11 @@ func (o *queueOwner) forget(k *queueKeyRow, t *ticketRow) {
 func (o *queueOwner) servePage() error {
 	if err := o.reviewKeys(); err != nil {
 		return err
+	}
+	if o.arrivals.leaving {
+		if err := o.admitArrivals(Page); err != nil {
+			return err
+		}
 	}
 	return o.serveTurns(Page)
 }
@@ -428,6 +468,10 @@ func (o *queueOwner) enterLine(k *queueKeyRow, t *ticketRow, stands queueStandin
 }
 
 func (o *queueOwner) leaveLine(k *queueKeyRow, t *ticketRow) {
+	if t.stands == standsArriving {
+		o.leaveArrivals(k, t)
+		return
+	}
 	k.line(t.stands).remove(o.store, o.orderPrefix(t.stands, k.name), t.position)
 	o.countRuns(t.stands, -1)
 }
@@ -460,7 +504,7 @@ func (o *queueOwner) writeKey(k *queueKeyRow) {
 	if k.undecided() == 0 { // a round ends with its last ask
 		k.lines[standsUndecided], k.round, k.echoes, k.covered = queueLine{}, 0, 0, 0
 	}
-	needed := k.runs()+k.undecided() > 0 || k.set != history.QueueSettings{}
+	needed := k.runs()+k.undecided()+k.arriving > 0 || k.set != history.QueueSettings{}
 	if needed {
 		o.store.Set(o.keyKey(k.name), encodeQueueRecord(k))
 	}

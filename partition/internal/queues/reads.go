@@ -3,6 +3,7 @@ package queues
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rows"
@@ -33,16 +34,17 @@ func Scan(r rows.Reader, after Address, fn func(Listed) bool) error {
 		if err = cmp.Or(err, decodeQueueRecord(value, &q)); err != nil {
 			return false, fmt.Errorf("read queue %s: %w", a, err)
 		}
-		return fn(Listed{a, q.state(a.Name), q.unfinished(), q.refused, q.evictions, q.aside}), nil
+		return fn(Listed{a, q.state(a.Name), q.unfinished(), q.refused, q.evictions, q.aside + q.arrivals.booked}), nil
 	})
 }
 
 func (q *queueRow) state(name string) history.QueueState {
-	return history.QueueState{Name: name, Declared: q.declared, Set: q.set, Limits: q.limits(), Holding: q.holding, Waiting: q.waiting, Keys: q.keys}
+	return history.QueueState{Name: name, Declared: q.declared, Set: q.set, Limits: q.limits(), Holding: q.holding, Keys: q.keys,
+		Waiting: q.waiting + q.arrivals.count - q.arrivals.booked}
 }
 
 func (q *queueRow) keyState(k *queueKeyRow) history.QueueKeyState {
-	return history.QueueKeyState{Key: k.name, Set: k.set, Places: q.limitsOf(k).PerKey, Holding: k.holding(), Waiting: k.waiting()}
+	return history.QueueKeyState{Key: k.name, Set: k.set, Places: q.limitsOf(k).PerKey, Holding: k.holding(), Waiting: k.waiting() + k.arriving}
 }
 
 // Read answers a query whose Max is positive, or returns [ErrUnknown]. r must not change meanwhile.
@@ -74,14 +76,19 @@ func Read(r rows.Reader, a Address, query history.QueueQuery) (d history.QueueDe
 	if d.Holders, err = q.firstRuns(k, query.Max, standsHolding); err != nil {
 		return d, err
 	}
-	d.Waiters, err = q.firstRuns(k, query.Max, append([]queueStanding{standsReturning}, k.newLines()...)...)
+	d.Waiters, err = q.firstRuns(k, query.Max, slices.Concat([]queueStanding{standsReturning}, k.newLines(), []queueStanding{standsArriving})...)
 	return d, err
 }
 
 // firstRuns returns the first runs in some lines of a key.
 func (q *storedQueue) firstRuns(k *queueKeyRow, most int, lines ...queueStanding) (runs []history.QueuedRun, err error) {
 	for _, stands := range lines {
-		tickets, err := q.ticketsIn(k, stands, 0, most-len(runs))
+		var tickets []*ticketRow
+		if stands == standsArriving {
+			tickets, err = q.arrivalsOf(k, most-len(runs))
+		} else {
+			tickets, err = q.ticketsIn(k, stands, 0, most-len(runs))
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -117,7 +124,16 @@ func ReadPosition(r rows.Reader, a Address, key string, id history.InstanceID) (
 	if err != nil || t == nil {
 		return p, "", err
 	}
-	p.Priority = t.priority
+	if p.Priority = t.priority; t.stands == standsArriving {
+		first, err := q.firstArrival()
+		switch {
+		case first != nil && first.key == history.UnknownKey:
+			p.Holders = []history.InstanceID{first.ticket.instance}
+		case q.arrivals.unanswered == 0: // it gets in line in a moment
+			return p, "", err
+		}
+		return p, history.QueueBehindUnknown, err
+	}
 	if p.Number, p.AtLeast, err = q.numberOf(k, t); err != nil {
 		return p, "", err
 	}
@@ -161,7 +177,7 @@ func (q *storedQueue) waitingTicket(key string, id history.InstanceID) (found *t
 	err = rows.Scan(q.reader, from, rows.PrefixEnd(from), func(_, value []byte) (bool, error) {
 		t := &ticketRow{}
 		err := decodeQueueRecord(value, t)
-		if t.stands.waits() {
+		if t.stands.waits() || t.stands == standsArriving {
 			found = t
 		}
 		return found == nil, err

@@ -22,6 +22,7 @@ import (
 //	queue-turns  standing, number             the key whose turn it is
 //	queue-floors period, key, 0               a floorRow
 //	queue-bookings key, 0, age, instance, 0, run: a bookingRow
+//	queue-arrivals age, key, 0, instance, 0, run: nothing
 
 // Address names a queue in the partition that owns it.
 type Address struct {
@@ -81,6 +82,8 @@ const (
 	standsAway      queueStanding = 3 // has given its place up, and still counts for its key
 	standsUndecided queueStanding = 4 // waits for a round of probes, for its own ask, or behind such a run
 	standings                     = 5
+	// standsArriving is no line of a key; see arrivals.go. The position of such a ticket is its rank.
+	standsArriving queueStanding = 5
 )
 
 // queueLine describes rows that are numbered in the order of their arrival: the runs of a key that have one
@@ -195,11 +198,12 @@ type queueRow struct {
 	aside      int64            // runs that are away or undecided
 	booked     int64
 	declarers  history.Declarers
+	arrivals   arrivals
 }
 
 func (q *queueRow) fieldCount() int {
 	return pack.Count(11, q.lastAge != 0, q.declaredAt != 0, q.aside != 0, q.booked != 0, q.declarers.Counts != "", len(q.declarers.Heard) > 0,
-		q.priorities.matters(q.turns[:]), q.declared.Frees())
+		q.priorities.matters(q.turns[:]), q.declared.Frees(), q.arrivals.matters())
 }
 
 func (q *queueRow) fields(c *pack.Codec) {
@@ -231,6 +235,7 @@ func (q *queueRow) fields(c *pack.Codec) {
 	if c.Bool(&frees); frees && c.R != nil {
 		rows.OrNew(&q.declared).FreeWhileWaiting = true
 	}
+	q.arrivals.fields(c)
 }
 
 func (q *queueRow) turnLine(s queueStanding) *queueLine { return q.priorities.line(q.turns[:], s) }
@@ -283,6 +288,8 @@ type queueKeyRow struct {
 	// starters has a [starterBit] for each partition through which one of its runs has been told.
 	starters uint64
 	floors   []pendingFloor // the oldest first
+	// arriving counts its runs among the arrivals, and promised those of them that cannot be refused.
+	arriving, promised int64
 
 	priorities priorities
 }
@@ -290,7 +297,7 @@ type queueKeyRow struct {
 func (k *queueKeyRow) fieldCount() int {
 	probes := k.undecided() > 0
 	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.bookedFrom != 0, k.away() > 0, probes, probes, probes, probes, k.starters != 0,
-		len(k.floors) > 0, k.priorities.matters(k.lines[:]))
+		len(k.floors) > 0, k.priorities.matters(k.lines[:]), k.arriving > 0, k.promised > 0)
 }
 
 func (k *queueKeyRow) fields(c *pack.Codec) {
@@ -315,6 +322,8 @@ func (k *queueKeyRow) fields(c *pack.Codec) {
 	pack.Number(c, &k.starters)
 	rows.ItemsField(c, &k.floors, (*pendingFloor).fields)
 	k.priorities.fields(c, k.lines[:])
+	pack.Number(c, &k.arriving)
+	pack.Number(c, &k.promised)
 	if c.R != nil && !k.turnIn.waits() {
 		c.R.Fail("a key has a turn in a line that does not exist")
 	}
@@ -373,9 +382,10 @@ type ticketRow struct {
 	unconfirmed bool             // its start may still fail
 	again       bool             // see [history.QueueMessage]
 	graces      int              // its armed timers, if the run has ended
-	mustWait    bool             // it cannot be refused; this matters only while it is undecided
+	mustWait    bool             // it cannot be refused; this matters only while it is undecided or arriving
 	asked       history.QueueAge // when it came again
 	overtakes   bool             // it is on its way forward; see [queueOwner.overtakeLater]
+	booked      bool             // it lacks its key, and its start time has not come
 	admitted    history.QueueAge // when it got in line unconfirmed, if its key had a [pendingFloor] then
 	priority    int
 }
@@ -387,8 +397,8 @@ func (t *ticketRow) rank() history.QueueAge { return cmp.Or(t.asked, t.age) }
 func (t *ticketRow) referred() bool { return t.stands == standsUndecided && t.via != "" }
 
 func (t *ticketRow) fieldCount() int {
-	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0, t.mustWait && t.stands == standsUndecided, t.asked != 0, t.overtakes,
-		t.admitted != 0, t.priority != 0)
+	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0, t.mustWait && (t.stands == standsUndecided || t.stands == standsArriving), t.asked != 0, t.overtakes,
+		t.admitted != 0, t.priority != 0, t.booked)
 }
 
 func (t *ticketRow) fields(c *pack.Codec) {
@@ -407,7 +417,8 @@ func (t *ticketRow) fields(c *pack.Codec) {
 	c.Bool(&t.overtakes)
 	pack.Number(c, &t.admitted)
 	pack.Number(c, &t.priority)
-	if c.R != nil && t.stands >= standings && !t.stands.isNew() {
+	c.Bool(&t.booked)
+	if c.R != nil && t.stands > standsArriving && !t.stands.isNew() {
 		c.R.Fail("a ticket stands in a line that does not exist")
 	}
 }
@@ -459,6 +470,11 @@ func (q *storedQueue) ticketNamedBy(key string, value []byte) (*ticketRow, error
 	if err := decodeQueueRecord(value, &name); err != nil {
 		return nil, err
 	}
+	return q.ticketNamed(key, name)
+}
+
+// ticketNamed returns a ticket that must exist.
+func (q *storedQueue) ticketNamed(key string, name ticketName) (*ticketRow, error) {
 	t, err := q.readTicket(key, name)
 	if err == nil && t == nil {
 		err = fmt.Errorf("%w: %s stands in line for key %q without a ticket", pack.ErrMalformed, name.instance, key)

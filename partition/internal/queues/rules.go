@@ -67,7 +67,7 @@ func (q *queueRow) admitsNow(k *queueKeyRow) bool {
 
 // unfinished reports whether the queue has work that no message will cause.
 func (q *queueRow) unfinished() bool {
-	return q.reviews > 0 || q.turnCount() > 0 && q.hasRoom()
+	return q.reviews > 0 || q.arrivals.leaving || q.turnCount() > 0 && q.hasRoom()
 }
 
 // reviewIfRaised notes that keys may have room, if the limit for each key is higher than it was. A pass that is under

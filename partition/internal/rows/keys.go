@@ -19,57 +19,59 @@ type Table byte
 // The tables. The numbers are stored and never reused. 0 belongs to package raftlog. 9 is
 // reserved for payloads, 28–31 for indexes.
 const (
-	TableMeta          Table = 1
-	TableInstances     Table = 2
-	TableHistory       Table = 3
-	TableInbox         Table = 4
-	TableActivities    Table = 5
-	TableTimersOf      Table = 6
-	TableCustomStatus  Table = 7
-	TableEntities      Table = 8
-	TableChildren      Table = 10
-	TableEntityStates  Table = 11
-	TableCalls         Table = 12
-	TableSections      Table = 13
-	TableSignals       Table = 14
-	TableUpdates       Table = 15
-	TableReady         Table = 16
-	TableTimers        Table = 17
-	TableParked        Table = 18
-	TableAnswers       Table = 19
-	TableUnfinished    Table = 20
-	TableOutbox        Table = 21
-	TableLanes         Table = 22
-	TableListed        Table = 23
-	TableWaits         Table = 24
-	TableEnded         Table = 25
-	TableTallies       Table = 26
-	TableIndex         Table = 27
-	TableProgress      Table = 32
-	TableKept          Table = 33
-	TablePurged        Table = 34
-	TableFailedSignals Table = 35
-	TableQueues        Table = 36
-	TableQueueKeys     Table = 37
-	TableTickets       Table = 38
-	TableQueueOrder    Table = 39
-	TableQueueTurns    Table = 40
-	TableLimiters      Table = 41
-	TableLimiterKeys   Table = 42
-	TableReceipts      Table = 43
-	TableStreams       Table = 44
-	TableStreamItems   Table = 45
-	TableStreamWriters Table = 46
-	TableDropped       Table = 47
-	TableReplies       Table = 48
-	TableQueueFloors   Table = 50
-	TableQueueBookings Table = 52
-	TableFormer        Table = 55
-	TablePurgedHashes  Table = 56
-	TableGenerations   Table = 60
-	TableBlobs         Table = 61
-	TableBlobPieces    Table = 62
-	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
+	TableMeta           Table = 1
+	TableInstances      Table = 2
+	TableHistory        Table = 3
+	TableInbox          Table = 4
+	TableActivities     Table = 5
+	TableTimersOf       Table = 6
+	TableCustomStatus   Table = 7
+	TableEntities       Table = 8
+	TableChildren       Table = 10
+	TableEntityStates   Table = 11
+	TableCalls          Table = 12
+	TableSections       Table = 13
+	TableSignals        Table = 14
+	TableUpdates        Table = 15
+	TableReady          Table = 16
+	TableTimers         Table = 17
+	TableParked         Table = 18
+	TableAnswers        Table = 19
+	TableUnfinished     Table = 20
+	TableOutbox         Table = 21
+	TableLanes          Table = 22
+	TableListed         Table = 23
+	TableWaits          Table = 24
+	TableEnded          Table = 25
+	TableTallies        Table = 26
+	TableIndex          Table = 27
+	TableProgress       Table = 32
+	TableKept           Table = 33
+	TablePurged         Table = 34
+	TableFailedSignals  Table = 35
+	TableQueues         Table = 36
+	TableQueueKeys      Table = 37
+	TableTickets        Table = 38
+	TableQueueOrder     Table = 39
+	TableQueueTurns     Table = 40
+	TableLimiters       Table = 41
+	TableLimiterKeys    Table = 42
+	TableReceipts       Table = 43
+	TableStreams        Table = 44
+	TableStreamItems    Table = 45
+	TableStreamWriters  Table = 46
+	TableDropped        Table = 47
+	TableReplies        Table = 48
+	TableQueueFloors    Table = 50
+	TableQueueBookings  Table = 52
+	TableFormer         Table = 55
+	TablePurgedHashes   Table = 56
+	TableGenerations    Table = 60
+	TableBlobs          Table = 61
+	TableBlobPieces     Table = 62
+	TableQueueArrivals  Table = 63
+	TableDeclaredQueues Table = 64
+	TableRestored       Table = 255 // the last one, so that a restore can write its row at the end
 )
 
 var tableNames = map[Table]string{
@@ -86,6 +88,7 @@ var tableNames = map[Table]string{
 	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
 	TableQueueFloors: "queue-floors", TableQueueBookings: "queue-bookings", TableFormer: "former", TablePurgedHashes: "purged-hashes",
 	TableGenerations: "generations", TableBlobs: "blobs", TableBlobPieces: "blob-pieces",
+	TableQueueArrivals: "queue-arrivals", TableDeclaredQueues: "declared-queues",
 }
 
 // String returns the table's name.

@@ -1,0 +1,201 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// declaredQueues knows which orchestrators declare a queue, so that their starts keep their order there before a
+// worker has computed their keys.
+//
+// Nobody registers a declaration. A partition that learns of one tells the owner of the queue, which announces it to
+// all partitions, and admits no new run until all have answered. Each partition first gives tickets to the starts that
+// it has accepted before.
+type declaredQueues struct {
+	rows map[partition.NamedOrchestrator]string // a copy of the state; nil until it is read
+}
+
+// of returns the queue that an orchestrator is known to declare, or "".
+func (d *declaredQueues) of(b *base, o partition.NamedOrchestrator) (queue string, err error) {
+	if d.rows == nil {
+		d.rows, err = partition.ReadDeclaredQueues(&b.state, b.cfg.Partition)
+	}
+	return d.rows[o], err
+}
+
+// set notes the queue of an orchestrator; "": it has none.
+func (d *declaredQueues) set(b *base, o partition.NamedOrchestrator, queue string) error {
+	if known, err := d.of(b, o); err != nil || known == queue {
+		return err
+	}
+	partition.SetDeclaredQueue(&b.state, b.cfg.Partition, o, queue)
+	if d.rows[o] = queue; queue == "" {
+		delete(d.rows, o)
+	}
+	return nil
+}
+
+// entryFor returns the entry for a start that names no queue, or nil.
+func (d *declaredQueues) entryFor(b *base, hub history.TaskHub, name string) (*history.QueueEntry, error) {
+	queue, err := d.of(b, partition.NamedOrchestrator{Hub: hub, Name: name})
+	if queue == "" {
+		return nil, err
+	}
+	return &history.QueueEntry{Queue: queue, Key: history.UnknownKey}, err
+}
+
+// tellOwner tells the owner of a queue that an orchestrator declares it, unless that was announced here.
+func (d *declaredQueues) tellOwner(ls *lanes, o partition.NamedOrchestrator, queue string) error {
+	if known, err := d.of(ls.base, o); err != nil || known == queue {
+		return err
+	}
+	declare := &history.QueueMessage{Op: history.QueueDeclare, Entry: history.QueueEntry{Queue: queue, Key: o.Name}}
+	return ls.send([]partition.OutboxMessage{partition.MessageToQueue(partition.Address{Hub: o.Hub, ID: history.QueueOwner(queue)}, declare, ls.now)})
+}
+
+// deleteAll forgets the orchestrators of a task hub, and returns how many.
+func (d *declaredQueues) deleteAll(b *base, hub history.TaskHub) (int, error) {
+	if _, err := d.of(b, partition.NamedOrchestrator{}); err != nil {
+		return 0, err
+	}
+	var names []string
+	for o := range maps.Keys(d.rows) {
+		if o.Hub == hub {
+			names = append(names, o.Name)
+		}
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		if err := d.set(b, partition.NamedOrchestrator{Hub: hub, Name: name}, ""); err != nil {
+			return 0, err
+		}
+	}
+	return len(names), nil
+}
+
+// findQueue gives a client's start the entry with the unknown key, if it needs one. A caller that has the declaration
+// itself may be the first to tell of it. It does not overrule a worker, because it may be out of date.
+func (r *startCommand) findQueue(l *loop) error {
+	if r.Queue != nil && !r.Queue.Declared {
+		return nil
+	}
+	entry, err := l.instances.declared.entryFor(l.instances.base, r.Instance.Hub, r.Name)
+	if r.Queue == nil || err != nil {
+		r.Queue = entry
+		return err
+	}
+	r.Queue = new(*r.Queue)
+	if r.Queue.Declared = false; entry != nil || l.cfg.formatLevel() < history.SetupLevel {
+		return nil
+	}
+	return l.instances.declared.tellOwner(&l.lanes, partition.NamedOrchestrator{Hub: r.Instance.Hub, Name: r.Name}, r.Queue.Queue)
+}
+
+// withQueue returns the start in a message, or a copy with the unknown key if it needs that.
+func (d *declaredQueues) withQueue(b *base, hub history.TaskHub, started *history.ExecutionStarted) (*history.ExecutionStarted, error) {
+	if started.Queue != nil {
+		return started, nil
+	}
+	entry, err := d.entryFor(b, hub, started.Name)
+	if entry != nil {
+		started = new(*started)
+		started.Queue = entry
+	}
+	return started, err
+}
+
+// withoutUnknownKey returns a start as a history may have it.
+func withoutUnknownKey(started *history.ExecutionStarted) *history.ExecutionStarted {
+	if started.Queue.LacksKey() {
+		started = new(*started)
+		started.Queue = nil
+	}
+	return started
+}
+
+// enrolledAtOnce is how many pending runs one message looks at.
+const enrolledAtOnce = 64
+
+// deliverAnnouncement notes the queue of an orchestrator, and gives a page of its pending runs their tickets. It goes on
+// with a message to this partition, and answers the owner behind the last ask. If the queue is known here, all starts
+// have tickets, or an earlier announcement is still at work, for which the owner waits, too.
+func (dl *delivery) deliverAnnouncement(sent *partition.OutboxMessage, body history.QueueMessage, m *message) error {
+	o, queue := partition.NamedOrchestrator{Hub: sent.Hub, Name: body.Entry.Key}, body.Entry.Queue
+	next := partition.MessageToQueue(partition.Address{Hub: sent.Hub, ID: sent.To}, &body, dl.now)
+	var after history.ListPosition
+	var runs []history.InstanceID
+	if body.Ticket.Run != "" {
+		after = history.ListPosition{Created: time.Unix(0, int64(body.Age)).UTC(), ID: history.InstanceID(body.Ticket.Run)}
+	} else {
+		known, err := dl.instances.declared.of(dl.base, o)
+		if err != nil {
+			return err
+		}
+		if known == queue {
+			body.Op = history.QueueAnnounced
+			return dl.replyWith(m, next)
+		}
+		if err := dl.instances.declared.set(dl.base, o, queue); err != nil {
+			return err
+		}
+		runs = dl.instances.unlisted(o)
+	}
+	page, err := partition.PendingAfter(&dl.state, dl.cfg.Partition, o.Hub, o.Name, after, enrolledAtOnce)
+	if err != nil {
+		return err
+	}
+	for _, p := range page {
+		runs = append(runs, p.ID)
+	}
+	for _, id := range runs {
+		if err := dl.enroll(api.InstanceRef{Hub: o.Hub, ID: id}, o.Name, queue); err != nil {
+			return err
+		}
+	}
+	if len(page) < enrolledAtOnce {
+		body.Op, body.Age, body.Ticket.Run = history.QueueAnnounced, 0, ""
+	} else {
+		last := page[len(page)-1]
+		next.To, body.Age, body.Ticket.Run = sent.To, history.QueueAge(last.Created.UnixNano()), history.ExecutionID(last.ID)
+	}
+	return dl.replyWith(m, next)
+}
+
+// unlisted returns the runs of an orchestrator that are only in memory so far, sorted.
+func (is *instances) unlisted(o partition.NamedOrchestrator) (all []history.InstanceID) {
+	for ref, in := range is.loaded {
+		if in.fresh && in.entity == nil && ref.Hub == o.Hub && in.record.Name == o.Name {
+			all = append(all, ref.ID)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// enroll gives a run the ticket that it would have got at its start; see [partition.Enroll].
+func (dl *delivery) enroll(ref api.InstanceRef, name, queue string) error {
+	in, err := dl.instances.load(ref)
+	if err != nil || in.record == nil || in.record.Name != name {
+		return err
+	}
+	scheduled := in.record.StartArmed
+	ask := partition.Enroll(&dl.state, in.addr, in.record, queue, dl.lanes.lastTicket(ref.Hub, queue), dl.now)
+	if ask == nil {
+		return nil
+	}
+	if scheduled && !in.record.StartArmed {
+		dl.instances.requestTurn(in)
+	}
+	if err := dl.lanes.send(ask); err != nil {
+		return err
+	}
+	if in.fresh {
+		return dl.instances.store(in)
+	}
+	return partition.StoreMessages(&dl.state, in.addr, in.record, nil) // the record; a parked run stays so
+}
