@@ -115,7 +115,7 @@ func runPart(o *Orchestration, in partInput) (_ partReport, err error) {
 			}
 		}
 	}
-	return p.report, errors.Join(err, &partError{p.nextReport()})
+	return p.report, withOutcome(err, &partError{p.nextReport()})
 }
 
 // run returns when no item runs, and none is left to begin.

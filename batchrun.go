@@ -118,7 +118,7 @@ func runBatchExecution(o *Orchestration, s batchState) (_ BatchReport, err error
 	if IsContinueAsNew(err) {
 		return BatchReport{}, err
 	}
-	return BatchReport{}, errors.Join(err, &BatchError{
+	return BatchReport{}, withOutcome(err, &BatchError{
 		BatchReport: BatchReport{b.Progress.Done, b.Progress.Failed},
 		Stopped:     err != nil || !b.Progress.AllListed || b.waitingItems > 0,
 		Cause:       cmp.Or(b.ListError, b.ItemError, "it was canceled"),

@@ -128,6 +128,15 @@ func (d *dispatcher) wait() {
 	}
 }
 
+// withOutcome returns the error of a batch or a part. Alone, the outcome keeps its own type: of encrypted failures, a
+// rewind sees only the types, and it goes back to a failed child whose error seems to be the same.
+func withOutcome(err, outcome error) error {
+	if err == nil {
+		return outcome
+	}
+	return errors.Join(err, outcome)
+}
+
 // awaitRetry comes before a run fails for its failed items. It begins a new turn, so a rewind takes back nothing else.
 // The run then comes here again, and learns that it is to try them again.
 func (d *dispatcher) awaitRetry() (undone history.Undone, retry bool, err error) {
