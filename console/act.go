@@ -187,6 +187,8 @@ func makePlan(ctx context.Context, v *visit) (*plan, error) {
 		return planJob(ctx, v)
 	case action == string(history.RetryNow): // an entity may be held, too
 		return planRetry(ctx, v)
+	case action == retryBatchAction:
+		return planRetryBatch(ctx, v)
 	case v.id().IsEntity():
 		return planEntity(ctx, v)
 	}

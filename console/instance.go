@@ -15,6 +15,7 @@ type instance struct {
 	Why     *explanation // nil: it has ended
 	Actions []offer
 	Streams *streamsPane // nil: it has none
+	Batches *batchesPane // likewise
 	// Past reads the timeline or the history. The template calls it after the browser has got the rest, so
 	// that the actions never wait for a long history.
 	Past func() *past
@@ -48,6 +49,7 @@ func loadInstance(ctx context.Context, v *visit) (any, error) {
 	if view.Streams, err = loadStreams(ctx, v); err != nil {
 		return nil, err
 	}
+	view.Batches = loadBatches(ctx, v)
 	if !in.Status.Ended() {
 		view.Why, err = explain(ctx, v)
 	}

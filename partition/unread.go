@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -22,7 +23,7 @@ func (r *Record) HasUnread() bool {
 	return r.Status.Ended() && (slices.ContainsFunc(r.Untaken, isEvent) || slices.ContainsFunc(r.Skipped, isEvent))
 }
 
-func isEvent(u history.Untaken) bool  { return !u.Update }
+func isEvent(u history.Untaken) bool  { return !u.Update && !batches.IsEvent(u.Name) }
 func isUpdate(u history.Untaken) bool { return u.Update }
 
 // unreadSince returns since when an event of an ended run needs a person.

@@ -28,6 +28,9 @@ type Facts struct {
 	// ToCheckBelow returns sub-orchestrations of any depth that have steps to check. It may ask other nodes, so
 	// [Explain] calls it only for an ended run that it was asked about. It may be nil.
 	ToCheckBelow func() []history.InstanceID
+	// Batches returns the batches that it has started, or to which it belongs. It may ask other nodes, so [Explain] calls it
+	// only for one instance. It may be nil.
+	Batches func() ([]history.BatchStatus, error)
 	// HasDroppedEvents is set if events for its ID have found no open run, and are still kept.
 	HasDroppedEvents bool
 	// KeptForCheck is set if it has ended, and retention leaves it because of its steps to check.
@@ -86,6 +89,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 			a.Advice = append(a.Advice, slices.Concat(advisor{hub, id}.onChecks(first), advisor{hub, id}.onUnread(first))...)
 			a.noteChecksBelow(hub, first)
 			a.Advice = append(a.Advice, advisor{hub, id}.onCompleted(first)...)
+			a.noteBatches(advisor{hub, id}, first)
 			return a, nil
 		}
 		w := walk{look: look, seen: map[history.InstanceID]Facts{id: first}}
@@ -116,6 +120,11 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		if l := t.last(); l.Cause.Kind == history.WaitsForDecision {
 			answer.Plan, answer.Advice = advisor{hub, l.Instance}.onDecision(l.Cause, last)
+		}
+		if t.entersBatch(w.seen) >= 0 && !t.cycle {
+			answer.explainBatch(hub, t, w.seen)
+		} else {
+			answer.noteBatches(advisor{hub, id}, first)
 		}
 		if l := t.last(); mayBeBadRelease(l.Cause) {
 			answer.Sentences = append(answer.Sentences, aboutReleases(l.Instance, last)...)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
@@ -37,7 +38,7 @@ func (a advisor) onChecks(f Facts) (all []Advice) {
 
 // onUnread leads to the events for which retention keeps an ended run.
 func (a advisor) onUnread(f Facts) []Advice {
-	if !slices.ContainsFunc(f.Untaken, func(u history.Untaken) bool { return !u.Update && !u.Replaced }) {
+	if !slices.ContainsFunc(f.Untaken, func(u history.Untaken) bool { return !u.Update && !u.Replaced && !batches.IsEvent(u.Name) }) {
 		return nil
 	}
 	return []Advice{{"Retention keeps the run until you dismiss its unread events. See their data", a.about("unhandled")}}

@@ -506,6 +506,11 @@ components:
         forkOf: {type: string, description: The instance from which this one was forked.}
         release: {type: string, description: The named release of your code that ran the orchestrator last.}
         otherReleases: {type: array, items: {type: string}, description: "Those that have run its activities, its children or earlier turns."}
+        batches:
+          description: The progress of its batches, while it waits for one and after its end. The operation ListBatches describes the fields.
+          type: array
+          items: {type: object}
+        batchesError: {type: string, description: Why its batches could not be read.}
         toCheck:
           description: Steps whose effect a person must check. A last item with "more" counts the rest.
           type: array

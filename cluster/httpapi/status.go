@@ -16,7 +16,7 @@ import (
 )
 
 // view says how a caller wants to see an instance.
-type view struct{ input, history, results, failureIsError bool }
+type view struct{ input, history, results, failureIsError, batches bool }
 
 func (q *query) view() view {
 	return view{
@@ -38,6 +38,8 @@ type instanceStatus struct {
 	History       []*event              `json:"historyEvents,omitzero"`
 	Untaken       []history.Untaken     `json:"untaken,omitempty"`
 	ToCheck       []history.StepToCheck `json:"toCheck,omitempty"`
+	Batches       []history.BatchStatus `json:"batches,omitempty"`      // not in lists
+	BatchesError  string                `json:"batchesError,omitempty"` // why they could not be read
 	ForkOf        history.InstanceID    `json:"forkOf,omitempty"`
 	Release       string                `json:"release,omitempty"`
 	OtherReleases []string              `json:"otherReleases,omitempty"`
@@ -67,6 +69,7 @@ func (h *Handler) status(ctx context.Context, c *call) (answer, error) {
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
+	v.batches = true // not in the answer to a start, which must be quick
 	for range statusTries {
 		in, err := h.node.Runs().Status(ctx, api.StatusRequest{Instance: c.ref, Payloads: true})
 		if err != nil {
@@ -82,6 +85,11 @@ func (h *Handler) status(ctx context.Context, c *call) (answer, error) {
 // show answers with the status of an instance.
 func (h *Handler) show(ctx context.Context, c *call, in api.Instance, v view) (_ answer, err error) {
 	s := statusOf(in, v.input)
+	if v.batches {
+		if s.Batches, err = h.node.Runs().BatchesInStatus(ctx, in); err != nil {
+			s.BatchesError = err.Error()
+		}
+	}
 	if v.history {
 		if s.History, err = h.history(ctx, in, v); err != nil {
 			return answer{}, err

@@ -98,6 +98,11 @@ const mayCall = `
 /reprise.v1.Operations/PreviewRetry          read operate administer root node
 /reprise.v1.Operations/PreviewResolve        read operate administer root node
 /reprise.v1.Operations/GetRefusals           read operate administer root node
+/reprise.v1.Operations/ListBatches           read operate administer root node
+/reprise.v1.Operations/ListFailedItems       read operate administer root node
+/reprise.v1.Operations/PreviewRetryBatch     read operate administer root node
+/reprise.v1.Operations/WaitForBatchRetry     read operate administer root node
+/reprise.v1.Operations/RetryBatch            operate administer root node
 /reprise.v1.Operations/ListUnhandled         read operate administer root node
 /reprise.v1.Operations/Cancel                operate administer root node
 /reprise.v1.Operations/Terminate             operate administer root node

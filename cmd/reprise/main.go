@@ -144,7 +144,7 @@ func rootCommand(p *cli.Program) *cobra.Command {
 		{"Releases of Go workers:", []*cobra.Command{instances.ReleasesCommand(p), instances.CanaryCommand(p), instances.WithdrawCommand(p)}},
 		{"Orchestrations:", append([]*cobra.Command{
 			instances.StartCommand(p), instances.WaitCommand(p), instances.WatchCommand(p), instances.TailCommand(p), instances.StatusCommand(p), instances.WhyCommand(p), instances.StackCommand(p), instances.HistoryCommand(p), instances.TimelineCommand(p), instances.ReproCommand(p),
-			instances.ListCommand(p), instances.CountCommand(p), instances.JobCommand(p), flow.ScheduleCommand(p),
+			instances.ListCommand(p), instances.CountCommand(p), instances.JobCommand(p), instances.BatchCommand(p), flow.ScheduleCommand(p),
 			instances.RaiseCommand(p), instances.QueryCommand(p), instances.UpdateCommand(p), instances.CancelCommand(p), instances.TerminateCommand(p),
 		}, instances.SteeringCommands(p)...)},
 		{"Flow control:", []*cobra.Command{flow.QueueCommand(p), flow.LimiterCommand(p)}},

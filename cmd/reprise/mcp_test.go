@@ -53,7 +53,7 @@ func (a agent) call(tool, arguments string) (text string, code api.Code) {
 
 func TestMCPOffersWhatTheFlagsAllow(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", "127.0.0.1:1") // a list of tools needs no node
-	const changes = "cancel raise_event resume retry_activity rewind"
+	const changes = "cancel raise_event resume retry_activity retry_batch rewind"
 	for flags, want := range map[string][2]string{
 		"":                                {},
 		"--allow-changes":                 {changes},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -170,6 +171,10 @@ func (dl *delivery) deliverPlainStart(in *loadedInstance, from history.InstanceI
 func (dl *delivery) deliverOrDrop(in *loadedInstance, sent *partition.OutboxMessage, m *message) error {
 	if in.record != nil && !in.record.Status.Ended() {
 		return dl.deliverEvent(in, m)
+	}
+	if batches.IsEvent(m.Event.Body.(*history.EventRaised).Name) {
+		dl.discardRecorded(m)
+		return nil
 	}
 	dl.stats.DroppedEvents++
 	from := "somebody" // a message that has moved on does not tell

@@ -14,8 +14,8 @@ import (
 type Previewer func(context.Context, history.InstanceID) (_ history.Preview, covered []history.InstanceID, _ error)
 
 // Count previews the rewind of the first limit orchestrations of a list, and sums the plans up. The guard is that of
-// the rewinds.
-func Count(ctx context.Context, list iter.Seq2[*api.Instance, error], of Previewer, guard *history.Guard, limit int64) (api.RewindSummary, error) {
+// the rewinds. inBatch tells those that the job leaves to their batch.
+func Count(ctx context.Context, list iter.Seq2[*api.Instance, error], of Previewer, inBatch func(*api.Instance) bool, guard *history.Guard, limit int64) (api.RewindSummary, error) {
 	n := counter{previewOf: of, guard: guard, todo: make(map[history.InstanceID]history.InstanceID), covered: make(map[history.InstanceID]bool)}
 	var children []history.InstanceID // only they are held, because lists have them before their parents
 	for in, err := range list {
@@ -23,7 +23,9 @@ func Count(ctx context.Context, list iter.Seq2[*api.Instance, error], of Preview
 			return api.RewindSummary{}, err
 		}
 		run := in.RunStatus()
-		if n.todo[run.ID] = run.Parent; run.Parent != "" && !run.Parent.IsEntity() {
+		if inBatch(in) {
+			n.WithParent++
+		} else if n.todo[run.ID] = run.Parent; run.Parent != "" && !run.Parent.IsEntity() {
 			children = append(children, run.ID)
 		} else if err := n.visit(ctx, run.ID); err != nil {
 			return api.RewindSummary{}, err

@@ -80,9 +80,11 @@ var errStillOpen = fmt.Errorf("%w; restart it under a new ID, or terminate it fi
 // repeat steps it reads no history, so that a restart helps even if that is damaged.
 func (rp *Repairs) guardRestart(ctx context.Context, req AnewRequest) (_ scheduled.Reopening, refusal, err error) {
 	in, err := rp.runs.Status(ctx, api.StatusRequest{Instance: req.Instance})
-	switch {
+	switch text := preview.BatchRefusal(history.Change{Action: history.Restart}, in); {
 	case err != nil:
 		return scheduled.Reopening{}, nil, err
+	case text != "":
+		return scheduled.Reopening{}, fmt.Errorf("%w: %s", api.ErrNotRestarted, text), nil
 	case req.Undone.AllowsRepeats():
 		again, err := rp.flow.ScheduledRuns().Check(ctx, in, req.As, false)
 		return again, nil, err
@@ -159,6 +161,9 @@ func (rp *Repairs) planFork(ctx context.Context, req AnewRequest, c history.Chan
 	in, err := rp.runs.Status(ctx, api.StatusRequest{Instance: req.Instance, Run: req.Run})
 	if err != nil {
 		return plan, err
+	}
+	if text := preview.BatchRefusal(c, in); text != "" {
+		return plan, fmt.Errorf("%w: %s", api.ErrNotForkable, text)
 	}
 	if in.OnWorker {
 		return plan, fmt.Errorf("%w: %s", api.ErrNotForkable, preview.OnWorker)

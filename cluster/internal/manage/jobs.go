@@ -161,6 +161,7 @@ func (r *JobRunner) Use(repairs *Repairs) { r.repairs = repairs }
 func (r *JobRunner) Page(ctx context.Context, j jobs.Job, after string, limit int) (ids []history.InstanceID, next string, err error) {
 	list, err := r.repairs.runs.Instances(ctx, InstancesQuery{Hub: j.Hub, Filter: j.Filter, Limit: limit, Cursor: after})
 	if err == nil && j.Change.Action == history.Rewind {
+		list.Instances = slices.DeleteFunc(list.Instances, func(in *api.Instance) bool { return leftToBatch(j.Change, in) })
 		leave := r.repairs.trees.LeaveToParents
 		if j.Change.Guard.With().WithParents {
 			leave = family.OnePerTree

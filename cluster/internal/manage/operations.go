@@ -23,6 +23,7 @@ func (m *Rooms) bindOperations() api.Handlers {
 	m.bindRepairs(h)
 	m.bindPreviews(h)
 	m.bindUnhandled(h)
+	m.bindBatches(h)
 	m.bindJobs(h)
 	m.bindLimiters(h)
 	m.bindQueues(h)

@@ -92,7 +92,7 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 			}
 			plan, err := rp.planRewind(ctx, rp.inJob(r.ID, r.Hub, r.Change, &r.Filter), ref, r.Change)
 			return plan.Preview, slices.Concat(plan.Reached, plan.KeptFailed, plan.Covered), err
-		}, r.Change.Guard, maxPlans)
+		}, func(in *api.Instance) bool { return leftToBatch(r.Change, in) }, r.Change.Guard, maxPlans)
 		if err != nil {
 			return p, err
 		}

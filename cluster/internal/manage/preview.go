@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/freeze"
 )
 
@@ -143,8 +144,11 @@ func (rp *Repairs) preview(ctx context.Context, c history.Change, req api.Foreca
 	if err := rp.checkRewindOptions(ctx, c.Undone, c.Guard); err != nil {
 		return history.Preview{}, err
 	}
-	c = rp.runs.limitToFormatLevel(c)
 	f, err := rp.forecast(ctx, req)
+	if batches.Owns(f.Instance.Name) && (c.Action == history.Terminate || c.Action == history.Suspend || c.Action == history.Purge) {
+		c.Recursive = true
+	}
+	c = rp.runs.limitToFormatLevel(c)
 	gone := c.Action == history.Purge && errors.Is(err, api.ErrNotFound)
 	if err != nil && !gone {
 		return history.Preview{}, err

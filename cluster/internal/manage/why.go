@@ -65,6 +65,9 @@ func (dg *Diagnosis) Why(ctx context.Context, ref api.InstanceRef) (why.Answer, 
 		facts.ToCheckBelow = func() []history.InstanceID {
 			return dg.trees.ToCheckBelow(ctx, api.InstanceRef{Hub: ref.Hub, ID: id})
 		}
+		facts.Batches = func() ([]history.BatchStatus, error) {
+			return dg.batchesOf(ctx, api.InstanceRef{Hub: ref.Hub, ID: id}, facts.Name)
+		}
 		facts.Preview = dg.rewindPreviews(ctx, ref.Hub)
 		facts.WorkerOf = func(c history.Cause) *history.Worker {
 			return dg.workerOf(ctx, api.InstanceRef{Hub: ref.Hub, ID: id}, c)
@@ -74,6 +77,20 @@ func (dg *Diagnosis) Why(ctx context.Context, ref api.InstanceRef) (why.Answer, 
 		}
 		return facts, err
 	})
+}
+
+// batchesOf implements [why.Facts].Batches. An entity has no name, nor has a run whose leader does not answer.
+func (dg *Diagnosis) batchesOf(ctx context.Context, ref api.InstanceRef, name string) ([]history.BatchStatus, error) {
+	if name == "" {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
+	defer cancel()
+	in, err := dg.runs.Status(ctx, api.StatusRequest{Instance: ref})
+	if err != nil {
+		return nil, family.UnlessGone(err)
+	}
+	return dg.runs.batchesSoon(ctx, in)
 }
 
 // rewindPreviews implements [why.Facts].Preview.

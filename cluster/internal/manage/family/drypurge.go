@@ -3,6 +3,7 @@ package family
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage/preview"
@@ -21,6 +22,13 @@ func (ts *Trees) PreviewPurge(ctx context.Context, in api.Instance, children boo
 		return history.Preview{}, err
 	}
 	f.ToCheck, f.Untaken = in.ToCheck, in.Untaken
+	if !children {
+		all, err := ts.Batches(ctx, in)
+		if err != nil {
+			return history.Preview{}, err
+		}
+		f.Batches = len(slices.DeleteFunc(all, func(b *api.Instance) bool { return !b.Status.Ended() }))
+	}
 	return preview.Purge(f), nil
 }
 

@@ -23,7 +23,13 @@ func (ts *Trees) Purge(ctx context.Context, req api.PurgeRequest, children bool)
 		return route.Purge.Invoke(ctx, ts.Router, req)
 	}
 	if !children || req.Instance.ID.IsEntity() {
-		return purge(ctx, req)
+		below, whole, err := ts.purgeBatches(ctx, req)
+		if err != nil {
+			return below, err
+		}
+		if req.Below += below; !whole {
+			return purge(ctx, req)
+		}
 	}
 	finder := childFinder{trees: ts}
 	t := treePurge{children: finder.purgesOfChildren, orphans: finder.orphans, purge: purge, helpers: make(chan struct{}, purgedAtOnce-1)}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
@@ -70,6 +71,10 @@ func (t *rewoundTree) checkShared(ctx context.Context, f api.Forecast) (err erro
 
 // addRestartedChild adds a child that would run again from its beginning.
 func (t *rewoundTree) addRestartedChild(ctx context.Context, req api.ForecastRequest) error {
+	if req.Child.Name == batches.Name { // its history has only its last items
+		t.addUnread(fmt.Sprintf("its batch %q would run all its items again", req.Child.ID))
+		return nil
+	}
 	req.Action, req.NewID, req.Guard = history.Restart, true, nil
 	f, err := t.from.Forecast(ctx, req)
 	where := fmt.Sprintf("in its sub-orchestration %q, ", req.Child.ID)

@@ -13,12 +13,14 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
 // One rule says which runs of a tree go back. A chosen run goes back to its own point; if it has none, its children are
 // chosen. With a release as the point, so are the children that have begun before that point.
 // A run also goes back to the first child that goes back. Only the top run gets a request; it passes the points down.
+// No point lies in a batch.
 //
 // A request chooses one run, which is the top unless it has [history.Guard].WithParents. With that, a job chooses all
 // runs of the tree that fit its filter.
@@ -77,7 +79,9 @@ func (s *search) start(ctx context.Context, f api.Forecast) (api.ForecastRequest
 		s.lost, f.Obstacle, f.Rewind = true, fmt.Sprintf(format, args...), history.RewindForecast{Plan: plan}
 		return req, f, nil
 	}
-	switch {
+	switch text := s.batchRefusal(); {
+	case text != "":
+		return refuse("", history.ObjectionImpossible, "%s", text)
 	case s.jobWasThere():
 		return refuse(history.PointMissing, history.ObjectionFrom, "the job has rewound it already")
 	case !s.guard.WithParents && (hasPoint(f) && s.guard.Pick != history.PickRelease || !s.passesDown() || !mayHaveChildren(f.Rewind.Plan)):
@@ -186,7 +190,9 @@ func (s *search) pointIn(ctx context.Context, f api.Forecast, passed bool) (*his
 			return nil, err
 		}
 	}
-	children := slices.DeleteFunc(f.Rewind.AllChildren, func(c history.WantedChild) bool { return !passes(c) && !s.mayLeadToChosen(c) })
+	children := slices.DeleteFunc(f.Rewind.AllChildren, func(c history.WantedChild) bool {
+		return c.Name == batches.Name || !passes(c) && !s.mayLeadToChosen(c)
+	})
 	if p.Below, err = s.pointsIn(ctx, f.Instance.Ref.Hub, children, passes); err != nil || !own && len(p.Below) == 0 {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ type PurgeFacts struct {
 	Recursive    bool                  // the purge includes sub-orchestrations
 	Ended, Open  int                   // sub-orchestrations
 	EndedToCheck int                   // those of the Ended that have steps to check
+	Batches      int                   // that a purge deletes although it is not recursive
 	Incomplete   bool                  // there are more than were counted
 	HasArchive   bool                  // the task hub has an archive
 	ToCheck      []history.StepToCheck // of the orchestration itself
@@ -33,7 +34,10 @@ func Purge(f PurgeFacts) history.Preview {
 	losses.ofUntaken(f.Untaken)
 	losses.addIf(f.HasArchive, notArchived)
 	s = append(s, losses...)
-	if !f.Recursive {
+	s.count(f.Batches, "Its batch is deleted, too, with its items.", "Its %d batches are deleted, too, with their items.")
+	if f.Batches > 0 {
+		s.add("If it has other sub-orchestrations, they stay.")
+	} else if !f.Recursive {
 		s.add("If it has sub-orchestrations, they stay.")
 	}
 	s.count(f.Ended, "1 sub-orchestration is deleted, too.", "%d sub-orchestrations are deleted, too.")

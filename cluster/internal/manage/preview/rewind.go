@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage/scheduled"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/internal/stepnames"
@@ -142,9 +143,10 @@ func (t *rewoundTree) finish(ctx context.Context, root api.Forecast) (RewindPlan
 // rewoundTree adds up the forecasts of an instance and those below it.
 type rewoundTree struct {
 	search
-	action history.Action
-	as     history.InstanceID   // of a restart or a fork; empty: a random one
-	missed []history.InstanceID // those that have dropped events
+	action  history.Action
+	as      history.InstanceID    // of a restart or a fork; empty: a random one
+	missed  []history.InstanceID  // those that have dropped events
+	batches []history.BatchStatus // that have failed, and go back
 
 	out       RewindPlan
 	plan      treePlan
@@ -216,7 +218,14 @@ func (t *rewoundTree) addRoot(ctx context.Context, found *api.RewindFindings, f 
 		t.out.Undone = nil // no choice helps
 		t.refuse(displaced, history.ObjectionDisplaced)
 	}
-	if t.action == history.Rewind {
+	if t.action == history.Rewind && isFailedBatch(f.Instance) {
+		if t.plan.Steps, t.plan.MoreSteps, t.plan.From = nil, 0, nil; f.Obstacle != "" {
+			t.plan = newTreePlan(f.Rewind.Plan)
+		}
+		if err := t.guardBatch(ctx, f.Instance); err != nil {
+			return err
+		}
+	} else if t.action == history.Rewind {
 		t.guardAlone(ctx, f.Instance)
 	} else if displaced == "" && f.Rewind.Plan == nil {
 		t.addUnplanned(f)
@@ -279,11 +288,11 @@ func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) {
 	parent := in.Parent.Instance
 	if t.guard.Has(history.RunAgain, in.Name) {
 		t.plan.Unused = slices.DeleteFunc(t.plan.Unused, func(d history.Decision) bool { return d.Choice == history.RunAgain && d.Step == in.Name })
-		if t.choice.Choice() != history.KeepUndone && t.from.sagaAbove(ctx, in) {
-			t.out.Undone = []history.UndoneStep{{Instance: parent, Step: history.UnknownSteps}}
-			t.refuse(fmt.Sprintf("it is a part of %q, and a saga above it may have undone steps, or still may; "+
-				"check that their effects are in force; then use --undone keep", parent), history.ObjectionUndone)
-		}
+		t.guardSagaAbove(ctx, in)
+		return
+	}
+	if in.Parent.Name == batches.PartName && in.Status != history.Completed {
+		t.refuse("it is an item of a batch, which would not get its result; "+retryAdvice(parent), history.ObjectionImpossible)
 		return
 	}
 	before, used, condition := history.WasFailed, "may have handled its failure", "nothing replaces this one, and nothing was refunded"
@@ -296,6 +305,14 @@ func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) {
 	})
 	t.refuse(fmt.Sprintf("it is a part of %q, which %s; look at that orchestration first; to rewind that one with it, add --with-parents; only if %s, add --run-again %s",
 		parent, used, condition, shell.Join([]string{in.Name})), history.ObjectionParent)
+}
+
+func (t *rewoundTree) guardSagaAbove(ctx context.Context, in api.Instance) {
+	if parent := in.Parent.Instance; t.choice.Choice() != history.KeepUndone && t.from.sagaAbove(ctx, in) {
+		t.out.Undone = []history.UndoneStep{{Instance: parent, Step: history.UnknownSteps}}
+		t.refuse(fmt.Sprintf("it is a part of %q, and a saga above it may have undone steps, or still may; "+
+			"check that their effects are in force; then use --undone keep", parent), history.ObjectionUndone)
+	}
 }
 
 func (t *rewoundTree) displacement(ctx context.Context, f api.Forecast) (string, error) {
@@ -382,7 +399,9 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req api.ForecastReques
 			"leave it as it is with --keep-failure, or add --allow-repeats to take the cancellation back", id), history.ObjectionRepeats)
 	}
 	t.out.Reached = append(t.out.Reached, id)
-	t.plan.addChild(f.Rewind.Plan)
+	if !isFailedBatch(f.Instance) || f.Obstacle != "" {
+		t.plan.addChild(f.Rewind.Plan)
+	}
 	return t.addRewound(ctx, f, req.Child.Conditional)
 }
 
@@ -405,6 +424,15 @@ func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
 func (t *rewoundTree) addRewound(ctx context.Context, f api.Forecast, conditional bool) error {
 	one, sum := f.Rewind, &t.sum
 	t.events += f.Instance.HistoryEvents
+	if t.action == history.Rewind && isFailedBatch(f.Instance) {
+		b, err := t.describeBatch(ctx, f.Instance.Ref)
+		if err != nil {
+			return err
+		}
+		if t.batches = append(t.batches, b); t.plan.Point == history.PointOwnError { // the same code may well succeed
+			t.plan.Point = history.PointFailedStep
+		}
+	}
 	if f.Instance.HasDroppedEvents {
 		t.missed = append(t.missed, f.Instance.Ref.ID)
 	}

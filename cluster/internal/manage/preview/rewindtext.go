@@ -34,6 +34,7 @@ func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 	}
 	s.add("If the code now skips a step that has already run, or changes its input, the run parks and waits for your decision.")
 	s.addIf(t.followed, "A sub-orchestration also parks before a new step, because a later step above it may have replaced that one.")
+	s.ofBatches(t.batches, t.choice)
 	s.ofGuard(t.guard, &t.plan.Plan)
 	if t.choice.AllowsRepeats() {
 		s.add(repeatsAllowed)
@@ -45,7 +46,7 @@ func (t *rewoundTree) consequences(root api.Instance) (s consequences) {
 		s = append(s, rewindways.DroppedText(root.Ref.Hub, t.missed[0]))
 	}
 	s.count(len(t.missed)-1, "1 other sub-orchestration has dropped events, too.", "%d other sub-orchestrations have dropped events, too.")
-	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 && !redoes && t.plan.Point != history.PointChosen {
+	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged+len(t.batches) == 0 && !redoes && t.plan.Point != history.PointChosen {
 		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
 	}
 	s.addIf(t.plan.MoreSteps > 0, "The plan does not list all steps. Activities that run again: %d.", sum.Activities)

@@ -41,7 +41,9 @@ func Fits(c history.Change, f api.Forecast) bool {
 
 // Refusal says why the instance does not allow a change, or why it would change nothing. Empty: it is possible.
 func Refusal(c history.Change, f api.Forecast) string {
-	switch {
+	switch text := BatchRefusal(c, f.Instance); {
+	case text != "":
+		return strings.TrimSuffix(Sentences(text), ".") // it ends with a command
 	case !Fits(c, f):
 		return statusRefusal(c.Action, f.Instance.Status)
 	case c.Action == history.Cancel && !f.Instance.CancelRequested.IsZero():

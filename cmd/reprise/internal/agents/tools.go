@@ -34,6 +34,7 @@ var tools = []tool{
 		`retry is the tool retry_activity, and raise is raise_event.`),
 	toolFor(api.GetHistoryLines, `Use it to see what the code has done so far. {"from": -1, "limit": 20} gives the end, `+
 		`and {"failures": true} only the errors.`),
+	toolFor(api.ListFailedItems, `Use it if why says that items of a batch have failed. {"limit": 20} is often enough to see the causes.`),
 	toolFor(api.ListWorkers, `Use it if a run waits for code or for a worker: it shows which names and releases each one has.`),
 	toolFor(api.PreviewChange, `It is a dry run, and changes nothing. Call it before a change other than a retry, and tell the user the consequences. `+
 		`The action is rewind, resume, cancel, raise, terminate or purge, among others. `+
@@ -43,6 +44,7 @@ var tools = []tool{
 		`taskId is the "task" of the cause that why shows.`),
 	toolFor(api.Rewind, `It goes back to the failure, and completed steps keep their results. For a wrong result, guard.from names the step that runs again, in a run of any status. Repair the cause first, and read the plan from preview_change. `+
 		`A refusal means that a step may act twice, such as a payment: set "undone" or "guard" only if the user has decided so.`),
+	toolFor(api.RetryBatch, `Repair the cause first. Then ask why, until the batch has ended.`, "undone"),
 	toolFor(api.Resume, `A person has suspended it, so read the reason in its status first.`),
 	toolFor(api.RaiseEvent, `Use the name for which why says that it waits. The code acts on the event, for example on an approval, `+
 		`so send only what the user has asked for. This tool starts no run.`, "start"), // a start may replace a run

@@ -38,20 +38,27 @@ func StatusCommand(p *cli.Program) *cobra.Command {
 			return orNoExecution(err, execution)
 		}
 		var streams []eventjson.Stream
+		var batches []history.BatchStatus
 		if in.AsEarlier() == nil {
 			if streams, err = streamsOf(ctx, c, in.ID); err != nil {
 				return err
 			}
+			batches = batchesOf(ctx, p, c, in.ID)
 		}
 		if t.Output == "json" {
 			out := statusJSON(in)
-			out.Streams = streams
+			out.Streams, out.Batches = streams, batches
 			return p.PrintJSON(out)
 		}
 		if t.OmitsPayloads() {
 			in.Input = history.Payload("(left out)")
 		}
-		return printStatus(p, in, streams...)
+		return printStatus(p, in, func(row statusRow) {
+			printBatches(row, batches, func(command string) string { return p.Hint(c, command, string(in.ID)) })
+			for _, s := range streams {
+				row("Stream", "%s (items: %d)", s.Name, s.Items)
+			}
+		})
 	})
 	return cmd
 }
@@ -92,6 +99,7 @@ type InstanceJSON struct {
 	OnWorker           bool                  `json:"onWorker,omitempty"`
 	Workers            []string              `json:"workers,omitempty"`
 	Streams            []eventjson.Stream    `json:"streams,omitempty"`
+	Batches            []history.BatchStatus `json:"batches,omitempty"`
 
 	EarlierExecutions []history.EarlierExecution `json:"earlierExecutions,omitempty"`
 }
@@ -130,7 +138,11 @@ func statusJSON(in client.Instance) InstanceJSON {
 	return out
 }
 
-func printStatus(p *cli.Program, in client.Instance, streams ...eventjson.Stream) error {
+// statusRow prints a row of a status.
+type statusRow = func(name, format string, args ...any)
+
+// printStatus lets more add the rows that need other calls.
+func printStatus(p *cli.Program, in client.Instance, more ...func(statusRow)) error {
 	w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
 	row := func(name, format string, args ...any) {
 		cli.Printf(w, "%s\t%s\n", name, cli.Indented(fmt.Sprintf(format, args...), "\t"))
@@ -223,8 +235,8 @@ func printStatus(p *cli.Program, in client.Instance, streams ...eventjson.Stream
 	for _, tag := range slices.Sorted(maps.Keys(in.Tags)) {
 		row("Tag", "%s=%s", tag, in.Tags[tag])
 	}
-	for _, s := range streams {
-		row("Stream", "%s (items: %d)", s.Name, s.Items)
+	for _, add := range more {
+		add(row)
 	}
 	if in.Parked != "" {
 		row("Parked", "%s", in.Parked)
