@@ -25,7 +25,7 @@ func (in *foundRows) checkPlace(events []history.Event, inbox []*InboxMessage) {
 	for _, m := range inbox {
 		follow(m.Event)
 	}
-	if p.Idle && (want != PlaceHeld || p.away == p.IsWaking() || !rec.onlyWaits()) {
+	if p.Idle && (want != PlaceHeld || p.away == p.IsWaking() || !onlyWaits(rec)) {
 		in.bad("it is idle, but has work, or has given its place up in another way")
 	}
 	if p.LacksKey() && (rec.Status != history.Pending || !NeedsSetup(rec)) {

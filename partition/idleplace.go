@@ -20,7 +20,7 @@ func (p *Place) IsWaking() bool { return p != nil && p.Idle && p.State == PlaceA
 // MayIdle reports whether a run has a place that it does not need unless a message wants a turn. A run that was asked
 // to end keeps it, because a newer run may be waiting for its cleanup.
 func MayIdle(s Reader, a Address, r *Record) (may bool, err error) {
-	if !r.HasPlace() || !r.Place.Frees || !r.onlyWaits() || r.IsParked() || r.IsClaiming() || !r.CancelRequested.IsZero() {
+	if !r.HasPlace() || !r.Place.Frees || !onlyWaits(r) || r.IsParked() || r.IsClaiming() || !r.CancelRequested.IsZero() {
 		return false, nil
 	}
 	if r.Timers == 0 {
@@ -39,7 +39,7 @@ func MayIdle(s Reader, a Address, r *Record) (may bool, err error) {
 }
 
 // onlyWaits reports whether the code waits for an event or an update, and for no step but timers.
-func (r *Record) onlyWaits() bool {
+func onlyWaits(r *Record) bool {
 	return len(r.Awaits)+len(r.Updates) > 0 && len(r.Retries) == 0 && r.Activities+r.Children+r.Calls+r.Sections == 0
 }
 
