@@ -71,6 +71,10 @@ func remedyOfPlace(v *visit, c history.Cause) *link {
 	case history.QueueKeyPaused:
 		view.key = new(c.Position().Key)
 		return &link{"Resume the key…", view.Act("resume")}
+	case history.QueueBehindUnknown:
+		if earlier := c.Position().Holders; len(earlier) > 0 {
+			return &link{"See the earlier run", v.Of(earlier[0])}
+		}
 	case history.QueueUndeclared:
 		return &link{"Set limits…", view.Act("limits")}
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 )
@@ -41,6 +42,20 @@ func (r rig) raiseMany(id history.InstanceID, n int) {
 			err = errors.Join(err, Raise(r.Context(), r.box, tx, id, word, ""))
 		}
 		return err
+	})
+}
+
+func TestDeclaredKeyKeepsTheOrderOfRows(t *testing.T) {
+	declared := waiter.InQueue(reprise.NewQueue("q"), func(customer string) reprise.Place { return reprise.Place{Key: customer} })
+	onTables(t, func(r rig) {
+		arrived := r.watch()
+		for _, row := range [][2]string{{"stuck", "acme"}, {"behind", "acme"}, {"other", "other"}} {
+			_, err := Run(r.Context(), r.box, r.alone(), declared, row[1], client.WithID(history.InstanceID(row[0])))
+			r.must(err)
+		}
+		if r.tryDue(); fmt.Sprint(arrived()) != "[other]" {
+			r.Errorf("behind a start that fails: %s", arrived())
+		}
 	})
 }
 

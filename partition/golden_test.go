@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/internal/testing/memrows"
 	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
@@ -243,8 +244,15 @@ func stored() map[string][2][]byte {
 		"call-since":   {callKey(anAddress, 5), Call{Target: "@account@a", Operation: "withdraw", Since: at(2)}.Encode()},
 		"lock-since":   {sectionKey(anAddress, 6), (&Section{LockSet: []history.InstanceID{"@account@a"}, Since: at(2)}).Encode()},
 		"timer-since":  {timerOfKey(anAddress, 3), TimerRow{at(4), at(2)}.encode()},
+		"declared":     declaredQueueRow(),
 		"unfinished":   {rows.UnfinishedKey(7, inboxKey(anAddress, 259)), []byte{1, 0}},
 	}
+}
+
+func declaredQueueRow() [2][]byte {
+	s, o := memrows.Store{}, NamedOrchestrator{"default", "process"}
+	SetDeclaredQueue(s, 7, o, "documents")
+	return [2][]byte{o.key(7), s[string(o.key(7))]}
 }
 
 // TestGolden fixes the stored form of every row, so that a newer version can open old data.

@@ -31,7 +31,8 @@ func (ls *lanes) orderInQueue(m *partition.OutboxMessage) error {
 	case *history.QueueMessage:
 		b.Ordered = b.Ordered || b.Op.ForOwner()
 	case *history.ExecutionStarted, *history.ExecutionRewound:
-		if started, ok := b.(*history.ExecutionStarted); ok {
+		// The limits of a turn do not count these asks. Without room for them, the runs ask by themselves, in any order.
+		if started, ok := b.(*history.ExecutionStarted); ok && ls.state.open.size() < turnBytes-inlineBytes {
 			var err error
 			if m.Event.Body, err = ls.instances.declared.withQueue(ls.base, m.Hub, started); err != nil {
 				return err
