@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long test-all nightly hunt proofs deployment race exact sim flips quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
+.PHONY: help check fmt test test-long test-all nightly hunt proofs deployment race exact sim flips quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal big-batch armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -102,6 +102,9 @@ long-history: ## check that steps stay fast in a history of a million events
 
 eternal: ## check that memory and disk stay small after 100,000 continue-as-new
 	$(BENCH) -bench Eternal $(ON) -w0=false -continues=100000
+
+big-batch: ## run a batch of a million items on nodes of 512 MiB, through kills, and repair fifty
+	$(BENCH) -bench BigBatch $(ON) -w0=false -bigbatch=1000000
 
 armed: ## measure memory and idle processor time of a million timers
 	$(BENCH) -bench Armed $(ON) -w0=false -armed=1000000
