@@ -132,6 +132,7 @@ const (
 	Invoices Feature = "Invoices"
 	// Session uses an entity that expires. All entities of the task hub do, so a case with sessions has no other programs.
 	Session Feature = "Session"
+	Batched Feature = "Batched" // a batch pays wages
 	// Dues has activities send messages, and is started again after its retention. That is short for all runs, likewise.
 	Dues Feature = "Dues"
 )
@@ -422,6 +423,7 @@ var catalog = []struct {
 	{role: asSetting, percent: 50, all: features{LostDisk}},
 
 	{role: inScene, percent: 60, all: features{Declared}},
+	{role: asScene, percent: 20, all: features{Batched}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
@@ -438,6 +440,7 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Billing:   {features{Start}, features{Down, Mended, Early, Backfilled, Slow, Stubborn}, features{Belated, Accrues, CatchesUp, Restart, Fork, Queued}, nil},
 	Session:   {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
 	Payroll:   {features{Charge}, features{ByChild, Local, Slow}, features{Listed, Resorts}, nil},
+	Batched:   {features{Charge}, features{Slow, Down, BrokenOff, Stubborn}, features{ByChild}, nil},
 	Invoices:  {features{Charge}, features{ByChild, Local, BrokenOff, Slow}, features{ByOutbox}, nil},
 	Dues:      {features{Signal, Book, Raise}, features{BrokenOff}, nil, nil},
 	Feed:      {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},

@@ -64,6 +64,9 @@ func (c code) bindScenes(r *reprise.Registry) {
 	reprise.Bind(r, rush, reprise.NoOutput(c.rush))
 	reprise.Bind(r, payroll, reprise.NoOutput(c.payroll))
 	reprise.Bind(r, payout, payOut)
+	reprise.Bind(r, batched, c.batched)
+	reprise.Bind(r, listCalls, c.listCalls)
+	reprise.Bind(r, actInChild, func(o *reprise.Orchestration, in call) (receipt, error) { return act.Call(o, in) })
 	reprise.Bind(r, invoices, reprise.NoOutput(c.invoices))
 	reprise.Bind(r, dues, reprise.NoOutput(c.dues))
 	reprise.Bind(r, remind, c.remind)
@@ -94,7 +97,7 @@ func (o *order) play(e *evidence) {
 	scenes := map[Feature]func(context.Context, *evidence) error{
 		Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed, Session: o.playSession,
 		Ballot: o.playBallot, Transfers: o.playTransfers, Rush: o.playRush, Billing: o.playBilling,
-		Payroll: o.playPayroll, Invoices: o.playInvoices, Dues: o.playDues,
+		Payroll: o.playPayroll, Invoices: o.playInvoices, Dues: o.playDues, Batched: o.playBatch,
 	}
 	if err := scenes[o.program.Scene](ctx, e); err != nil {
 		o.complain(callsSucceed, "%v", err)

@@ -231,6 +231,7 @@ type ledger struct {
 	stops      stopWatch
 	drains     drainWatch
 	fuse       fuse
+	items      itemKeys
 	workshop   *workshop
 	timesheet  *timesheet
 	transcript *transcript
@@ -319,6 +320,7 @@ func (l *ledger) code(node peer.NodeID) *reprise.Registry {
 		l.note(ctx, node, true)
 		return resultOf(j.Token), nil
 	})
+	l.items.bindBatches(r)
 	reprise.Bind(r, refuse, func(ctx context.Context, j job) (uint64, error) {
 		l.note(ctx, node, true)
 		return 0, errFatal

@@ -328,6 +328,7 @@ func Run(o Options) Report {
 		{"blobs", load.checkBlobs},
 		{"senders", load.checkSenders},
 		{"jobs", load.checkJobs},
+		{"batches", func() { load.checkBatches(&book.items) }},
 		{"bank", load.checkBank},
 		{"journals", load.checkJournals},
 		{"canceled", func() { load.checkCanceled(book) }},

@@ -64,6 +64,7 @@ type workload struct {
 	published []publishing // and not purged
 	senders   []api.InstanceRef
 	jobs      []startedJob
+	batches   []startedBatch
 	counted   map[int]*counting // by client
 	canceled  []cancelling
 	parcels   []api.InstanceRef
@@ -155,6 +156,8 @@ func (c *client) run(ctx context.Context) {
 		case n < 6:
 			if c.startMixed(); n == 0 {
 				c.startJob()
+			} else if n == 1 && c.rng.IntN(3) == 0 {
+				c.startBatch()
 			}
 		case n == 6 && c.rng.IntN(2) == 0:
 			c.collect(ctx)
