@@ -160,6 +160,7 @@ func (a *activity) bind(r *Registry, fn function[context.Context]) error {
 		return output, nil
 	}
 	a.bindJob(r, fn)
+	a.bindBatches(r, fn.out)
 	return nil
 }
 

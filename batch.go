@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 
 	"github.com/reprise-run/reprise/internal/batches"
 )
@@ -87,11 +86,14 @@ func (e *BatchError) Error() string {
 // ErrorCode implements [CodedError].
 func (*BatchError) ErrorCode() string { return "reprise.batch" }
 
-// bindBatches lets a registry run batches if it has an orchestrator that may call one. Call it with mu held.
-func (r *Registry) bindBatches(bound string) {
-	if r.builtIn[batches.Name] == nil && !strings.HasPrefix(bound, "reprise.") {
-		r.builtIn[batches.Name] = batchRun.plain.program(r, functionOf(runBatchExecution))
-		r.builtIn[batches.PartName] = partRun.plain.program(r, functionOf(runPart))
+func (Page[Item, Cursor]) isPage() {}
+
+// bindBatches binds the batches whose items an activity lists, if it returns a [Page]. So they run in the programs that
+// have the codec of their items. Call it with mu held.
+func (a *activity) bindBatches(r *Registry, out reflect.Type) {
+	if out.Implements(reflect.TypeFor[interface{ isPage() }]()) {
+		batch, part := batchOf(a.name).plain, partOf(a.name).plain
+		r.builtIn[batch.name], r.builtIn[part.name] = batch.program(r, functionOf(runBatchExecution)), part.program(r, functionOf(runPart))
 	}
 }
 
@@ -100,7 +102,7 @@ func runBatch(o *Orchestration, list, each storable, cursor, item reflect.Type, 
 	if err != nil {
 		return BatchReport{}, fmt.Errorf("start a batch: %w", err)
 	}
-	report, err := batchRun.Call(o, s)
+	report, err := batchOf(s.Lister.Name).Call(o, s)
 	if failed, ok := errors.AsType[*BatchError](err); ok {
 		// The batch has failed in any case, so that retention keeps it and a rewind finds it. This code decides what that
 		// means, so a release that tolerates more can finish a run whose items cannot be repaired.
@@ -130,7 +132,7 @@ func newBatchState(o *Orchestration, list, each storable, cursor, item reflect.T
 	return batchState{
 		Progress: batches.Progress{Item: step.Name, Child: step.Task == nil, Limit: int(options.limit), Tolerate: options.tolerate},
 		Lister:   lister, Step: step, FirstCursor: json.RawMessage(first), Cursor: json.RawMessage(first),
-	}, errors.Join(cursorErr, listErr, stepErr)
+	}, errors.Join(cursorErr, listErr, stepErr, checkName(partOf(lister.Name).Name()))
 }
 
 // storesJSON reports whether a value can pass through the codec as a [json.RawMessage]. The code of a batch does not have

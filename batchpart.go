@@ -9,17 +9,18 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // A part of a batch gets some items, and a share of the limit: its slots. Usually it runs them all within seconds, and
 // its end frees the slots. So that a slow item holds up nothing but its own slot, a part begins items only for some
 // time. Then it gives the others back. And when it has no more to begin, it reports the slots that fall free.
 
-var (
-	partRun     = NewOrchestrator[partInput, partReport](batches.PartName)
-	partReports = Event[partReport]{event{"reprise.batch-report", `event "reprise.batch-report"`}}
-)
+var partReports = Event[partReport]{event{"reprise.batch-report", `event "reprise.batch-report"`}}
+
+func partOf(lister string) Orchestrator[partInput, partReport] {
+	return NewOrchestrator[partInput, partReport](builtin.PartOf(lister))
+}
 
 const (
 	// partLease is how long a part begins items.

@@ -11,16 +11,18 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // The run of a batch lists the items, and hands them to parts, together with slots of the limit; see batchpart.go. It
 // continues as new while parts run, and the next execution adopts them. So neither a slow item nor a long list costs
 // more than its own share.
 
-var (
-	batchRun     = NewOrchestrator[batchState, BatchReport](batches.Name)
-	batchRetries = Event[None]{event{batches.RetryEvent, fmt.Sprintf("event %q", batches.RetryEvent)}}
-)
+var batchRetries = Event[None]{event{batches.RetryEvent, fmt.Sprintf("event %q", batches.RetryEvent)}}
+
+func batchOf(lister string) Orchestrator[batchState, BatchReport] {
+	return NewOrchestrator[batchState, BatchReport](builtin.BatchOf(lister))
+}
 
 const (
 	// spreadParts is over how many parts the limit is divided at least, so that all partitions have work.
@@ -95,7 +97,7 @@ func runBatchExecution(o *Orchestration, s batchState) (_ BatchReport, err error
 		if err := o.Sleep(rateWindow); err != nil {
 			return BatchReport{}, err
 		}
-		return BatchReport{}, batchRun.ContinueAsNew(o, s)
+		return BatchReport{}, batchOf(s.Lister.Name).ContinueAsNew(o, s)
 	}
 	b := &batch{dispatcher: dispatcher{o: o}, batchState: s, free: s.Progress.Limit, open: map[InstanceID]*partState{}}
 	if b.lister, err = s.Lister.activity(); err != nil {
@@ -177,7 +179,7 @@ func (b *batch) run() error {
 }
 
 func (b *batch) continueAsNew() error {
-	err := batchRun.ContinueAsNew(b.o, b.batchState)
+	err := batchOf(b.Lister.Name).ContinueAsNew(b.o, b.batchState)
 	if b.showProgress(); IsContinueAsNew(err) {
 		for _, p := range b.Open {
 			p.future.o.scope.remove(p.future) // it outlives this execution
@@ -276,7 +278,7 @@ func (b *batch) startNewPart(slots int) {
 }
 
 func (b *batch) startPart(p *partState, in partInput, opts ...ChildOption) {
-	p.future = b.start(func() *future { return partRun.Start(b.o, in, opts...).f }, func(f *future, err error) { b.partEnded(p, f, err) })
+	p.future = b.start(func() *future { return partOf(b.Lister.Name).Start(b.o, in, opts...).f }, func(f *future, err error) { b.partEnded(p, f, err) })
 	p.Part = cmp.Or(p.Part, p.future.trail.last.Child)
 	b.Open, b.open[p.Part], b.free = append(b.Open, p), p, b.free-p.Slots
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -51,7 +51,6 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 	if err := checkVersion(d.version); err != nil {
 		return fmt.Errorf("bind orchestration %q: %w", d.name, err)
 	}
-	r.bindBatches(d.name)
 	program := d.program(r, fn)
 	r.declare(binding{name: d.name, version: d.version}, d.declares, fn)
 	if d.version != "" {
@@ -68,7 +67,7 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 func (d orchestrator) program(r *Registry, fn function[*Orchestration]) engine.Program {
 	what := fmt.Sprintf("orchestration %q", d.name)
 	around := r.aroundOrchestrators
-	if batches.Owns(d.name) { // a batch is one step of the orchestrator that calls it
+	if builtin.IsOfBatch(d.name) { // a batch is one step of the orchestrator that calls it
 		around = nil
 	}
 	run := intercepted(around, overPayloads(r.codec, what, newFieldCheck(r, fn.in, "input of "+what), fn.newInput,

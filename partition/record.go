@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -183,7 +183,7 @@ func (r *Record) IsExecution(e history.ExecutionID) bool {
 
 // KeyPrefix returns what the idempotency keys of an instance's activities begin with. Those of a part belong to its batch.
 func KeyPrefix(a Address, r *Record) string {
-	if r.Name == batches.PartName && r.Parent != nil {
+	if builtin.IsPart(r.Name) && r.Parent != nil {
 		a.ID = r.Parent.Instance
 	}
 	return string(a.Hub) + "/" + string(a.ID) + "/"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/tagfilter"
 )
 
@@ -101,7 +102,7 @@ func (q Search) eachList(r Reader, fn func(List, int64) error) error {
 		status := l.Listing.Status()
 		if (len(q.Filter.Status) == 0 || slices.Contains(q.Filter.Status, status)) &&
 			(q.Filter.Failure == "" || status == history.Failed) &&
-			(q.Filter.Name == "" || q.Filter.Name == l.Name) && (q.Filter.Completed.IsZero() || status.Ended()) {
+			builtin.Selects(q.Filter.Name, l.Name) && (q.Filter.Completed.IsZero() || status.Ended()) {
 			return true, fn(l, t.Rows)
 		}
 		return true, nil
@@ -261,7 +262,7 @@ func (r *Record) fits(f *history.Filter) bool {
 		}
 	}
 	return (len(f.Status) == 0 || slices.Contains(f.Status, r.ShownStatus())) &&
-		(f.Name == "" || f.Name == r.Name) && (f.Version == "" || f.Version == r.Version) && (f.Release == "" || r.Releases.hasRelease(f.Release)) &&
+		builtin.Selects(f.Name, r.Name) && (f.Version == "" || f.Version == r.Version) && (f.Release == "" || r.Releases.hasRelease(f.Release)) &&
 		f.Created.Contains(r.Created) && f.Changed.Contains(r.Updated) &&
 		(f.Completed.IsZero() || !r.Completed.IsZero() && f.Completed.Contains(r.Completed))
 }

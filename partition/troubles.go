@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -58,7 +58,7 @@ func (s Sample) Findings(r Reader, around Surroundings) (Findings, error) {
 	for _, l := range lists {
 		status := l.Listing.Status()
 		f.found.ByStatus[status.String()] += l.rows
-		if (status == history.Failed || status == history.Suspended) && l.Name != batches.PartName { // its batch stands for a part
+		if (status == history.Failed || status == history.Suspended) && !builtin.IsPart(l.Name) { // its batch stands for a part
 			stopped = append(stopped, l)
 		}
 		if l.Listing.Moves() {

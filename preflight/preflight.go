@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/schedule"
@@ -30,7 +30,7 @@ func Run(ctx context.Context, c *client.Client, registry *reprise.Registry) (rep
 	if err := registry.Err(); err != nil {
 		return replay.Report{}, err
 	}
-	names := slices.DeleteFunc(registry.Runnable(), batches.Owns) // a batch has none of the user's code, and may be another program's
+	names := slices.DeleteFunc(registry.Runnable(), builtin.IsOfBatch) // a batch has none of the user's code
 	report, err := replay.Check(ctx, source{c}, registry, names...)
 	if err != nil {
 		return report, err

@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -169,7 +170,7 @@ func (s *scanning) runs(f client.Filter) (all []client.Instance) {
 
 func (s *scanning) batch() (in client.Instance, p batches.Progress) {
 	s.t.Helper()
-	all := s.runs(client.Filter{Name: batches.Name})
+	all := s.runs(client.Filter{Name: builtin.AllBatches})
 	if len(all) != 1 {
 		s.t.Fatalf("there are %d batches", len(all))
 	}
@@ -277,7 +278,7 @@ func TestBatchContinuesAsNewWhileItemsRun(t *testing.T) {
 			t.Error("the batch has not continued as new")
 		}
 		s.mend()
-		alone := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: batches.Name}}}
+		alone := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: last.Name}}}
 		mustSucceed(t, s.c.RewindWith(t.Context(), last.ID, client.RewindOptions{Guard: alone}))
 		if in, err := s.c.Wait(t.Context(), last.ID); err != nil || in.Status != history.Completed {
 			t.Fatalf("the batch is %v, %v", in.Status, err)
@@ -407,7 +408,9 @@ func TestBatchWhoseListingFails(t *testing.T) {
 		"the index is gone": func() (reprise.Page[int, int], error) {
 			return reprise.Page[int, int]{}, reprise.NewError("gone", "the index is gone")
 		},
-		"the items would repeat": func() (reprise.Page[int, int], error) { return reprise.Page[int, int]{Items: []int{200}, Next: 200}, nil },
+		"the items would repeat": func() (reprise.Page[int, int], error) {
+			return reprise.Page[int, int]{Items: []int{200}, Next: 200}, nil
+		},
 	}
 	for want, fault := range faults {
 		t.Run(want, func(t *testing.T) {
@@ -440,6 +443,17 @@ func TestBatchFromACursorWithEncryption(t *testing.T) {
 		if _, p := s.batch(); p.Done != 149 || p.Failed != 1 || p.Listed != 150 {
 			t.Errorf("the progress is %+v", p)
 		}
+	})
+}
+
+func TestBatchBesideCodeWithAnotherCodec(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		s := (&scanning{count: 30, limit: 9}).start(t, func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+			other := reprise.NewRegistry(reprise.WithCodec(textCodec{}))
+			reprise.Bind(other, reprise.NewOrchestrator[int, int]("other"), func(_ *reprise.Orchestration, n int) (int, error) { return n, nil })
+			return start(t, r.With(other), opts...)
+		})
+		s.wantReport(30, 0)
 	})
 }
 

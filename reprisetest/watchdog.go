@@ -215,11 +215,11 @@ func (w *watchdog) unboundCode(name, version string) string {
 		}
 		return fmt.Sprintf("entity %q", entity)
 	}
-	activity, isJob := builtin.ActivityOf(name)
+	activity, isBuiltIn := builtin.Needs(name)
 	switch _, err := w.n.registry.OrchestratorOf(name, version); {
 	case err == nil, version == "" && w.n.registry.DefaultVersionOf(name) != "":
 		return ""
-	case isJob:
+	case isBuiltIn:
 		return fmt.Sprintf("activity %q", activity)
 	case version != "":
 		return fmt.Sprintf("orchestrator %q in version %q", name, version)

@@ -236,7 +236,7 @@ func (a advisor) onCode(c history.Cause) []Advice {
 		return []Advice{{"Wait for the check, or deploy a program that passes preflight, such as the old one. See what holds the nodes back", showCluster()}}
 	case c.Name != "": // it is unbound
 		worker := fmt.Sprintf("a worker that has the code of %s", history.WorkOf("", c.Name, c.Version))
-		if activity, isJob := builtin.ActivityOf(c.Name); isJob {
+		if activity, isBuiltIn := builtin.Needs(c.Name); isBuiltIn {
 			worker = fmt.Sprintf("a Go worker that binds activity %q by its name", activity)
 		}
 		return []Advice{

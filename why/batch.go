@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // noteBatches says how far the batches of a run are, unless they have completed. The advice for their items comes first.
@@ -52,7 +52,7 @@ func stoppedText(b history.BatchStatus) string {
 // entersBatch returns the index of the first link that waits for a batch, or is one of its runs; -1 if there is none.
 func (t trail) entersBatch(facts map[history.InstanceID]Facts) int {
 	return slices.IndexFunc(t.links, func(l Link) bool {
-		return batches.Owns(facts[l.Instance].Name) || l.Cause.Kind == history.WaitsForChild && l.Cause.Name == batches.Name
+		return builtin.IsOfBatch(facts[l.Instance].Name) || l.Cause.Kind == history.WaitsForChild && builtin.IsBatch(l.Cause.Name)
 	})
 }
 
@@ -64,7 +64,7 @@ func (a *Answer) explainBatch(hub history.TaskHub, t trail, facts map[history.In
 	for _, l := range t.links[:at] {
 		a.Sentences = append(a.Sentences, sentence(l))
 	}
-	if !batches.Owns(facts[owner].Name) {
+	if !builtin.IsOfBatch(facts[owner].Name) {
 		a.Sentences, inside = append(a.Sentences, fmt.Sprintf("%s waits for its batch %s.", owner, inside[0].Cause.Target)), inside[1:]
 	}
 	moves := t.urgency <= moving || t.urgency == unexplored
@@ -73,16 +73,16 @@ func (a *Answer) explainBatch(hub history.TaskHub, t trail, facts map[history.In
 	}
 	a.noteBatches(advisor{hub, owner}, facts[owner])
 	if !moves {
-		if facts[t.last().Instance].Name != batches.Name {
+		if !builtin.IsBatch(facts[t.last().Instance].Name) {
 			a.Sentences = append(a.Sentences, "This is what holds up one of its items:")
 		}
 		for _, l := range inside {
-			if l == t.last() || l.Cause.Kind != history.WaitsForChild || !batches.Owns(facts[l.Instance].Name) {
+			if l == t.last() || l.Cause.Kind != history.WaitsForChild || !builtin.IsOfBatch(facts[l.Instance].Name) {
 				a.Sentences = append(a.Sentences, sentence(l))
 			}
 		}
 		a.Sentences = append(a.Sentences, details(t.last().Cause, facts[t.last().Instance])...)
 	}
-	outside := slices.DeleteFunc(slices.Clone(t.links[:at+1]), func(l Link) bool { return batches.Owns(facts[l.Instance].Name) })
+	outside := slices.DeleteFunc(slices.Clone(t.links[:at+1]), func(l Link) bool { return builtin.IsOfBatch(facts[l.Instance].Name) })
 	a.Sentences = append(a.Sentences, otherWaits(trail{links: outside}, facts)...)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/stepnames"
 )
@@ -84,7 +84,7 @@ func (a advisor) onRelatives(p *history.Plan) (all []Advice) {
 	}
 	for _, s := range p.Steps {
 		isPoint := p.From != nil && s.Number == *p.From && s.Kind == history.StepChild && s.Reason == history.ReasonStaysFailed
-		if s.Instance == a.id && s.Name != batches.Name && (isPoint || s.Reason == history.ReasonRewound) && len(all) < maxRelatives {
+		if s.Instance == a.id && !builtin.IsBatch(s.Name) && (isPoint || s.Reason == history.ReasonRewound) && len(all) < maxRelatives {
 			text := fmt.Sprintf("See what its sub-orchestration %s needs, and whether that would fail again", s.Target)
 			all = append(all, Advice{text, advisor{a.hub, s.Target}.about("why")})
 		}

@@ -43,7 +43,7 @@ func TestBatchFromTheCommandAndHTTP(t *testing.T) {
 		{"status lenient -o json", cli.ExitOK, `"allListed": true`},
 		{"why strict", cli.ExitOK, "reprise batch retry strict"},
 		{"now", cli.ExitOK, "reprise.batch"},
-		{"list", cli.ExitOK, "--name reprise.batch-part"},
+		{"list", cli.ExitOK, "--name 'reprise.batch-part:*'"},
 		{"batch failed strict", cli.ExitOK, `"b.pdf"`},
 		{"batch failed strict -o json", cli.ExitOK, `"input":"b.pdf"`},
 		{"batch failed strict --retrying", cli.ExitOK, "no item is being retried"},

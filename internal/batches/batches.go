@@ -2,19 +2,11 @@ package batches
 
 import "time"
 
-// These names are in histories, so they must not change.
-const (
-	Name     = "reprise.batch"
-	PartName = "reprise.batch-part"
-	// RetryEvent has no data. It makes a batch that runs try the failed items of its ended parts again.
-	RetryEvent = "reprise.batch-retry"
-)
+// RetryEvent has no data. It makes a batch that runs try the failed items of its ended parts again.
+const RetryEvent = "reprise.batch-retry"
 
 // MaxPartItems is how many items a part runs at a time. The status of a part lists that many steps.
 const MaxPartItems = 20
-
-// Owns reports whether an orchestrator is that of a batch or of a part.
-func Owns(orchestrator string) bool { return orchestrator == Name || orchestrator == PartName }
 
 // Progress is the custom status of a batch. It is always plain JSON, so that nodes without the payload key can read it.
 type Progress struct {

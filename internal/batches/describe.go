@@ -28,4 +28,4 @@ func Describe(id history.InstanceID, execution history.ExecutionID, status histo
 }
 
 // IsEvent reports whether an event is one that only a batch reads. It means nothing after the end of that batch.
-func IsEvent(name string) bool { return strings.HasPrefix(name, Name+"-") }
+func IsEvent(name string) bool { return strings.HasPrefix(name, "reprise.batch-") }

@@ -1,7 +1,7 @@
 // Package batches has what the code of a batch and the nodes that describe it agree on.
 //
-// A batch is an orchestration named [Name]. It lists the items, and hands them to its children, the parts. A part is
-// named [PartName], and starts each of its items as an activity or a child. All tries of an item have the same
+// A batch is an orchestration that lists the items, and hands them to its children, the parts. Package builtin has their
+// names. A part starts each of its items as an activity or a child. All tries of an item have the same
 // [history.TaskScheduled].Key, or the same instance ID.
 //
 // A part or a batch with a failed item ends as Failed, in a turn of its own. A rewind takes back only that turn. The

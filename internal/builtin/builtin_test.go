@@ -4,12 +4,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 func TestWithoutKeepsTheNamesOfTheUser(t *testing.T) {
-	all := []string{builtin.JobOf("mail.send"), "order", batches.Name, batches.PartName, "reprise.batchy"}
+	all := []string{builtin.JobOf("mail.send"), "order", builtin.BatchOf("list"), builtin.PartOf("list"), "reprise.batchy"}
 	if got, want := builtin.Without(all), []string{"order", "reprise.batchy"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -18,14 +17,11 @@ func TestWithoutKeepsTheNamesOfTheUser(t *testing.T) {
 func TestBinds(t *testing.T) {
 	activities := []string{"mail.send", "reprise.*"}
 	for name, want := range map[string]bool{
-		"order": true, "activity:mail.send": true, batches.Name: true,
+		"order": true, "activity:mail.send": true, "reprise.batch:mail.send": true, "reprise.batch-part:list": false,
 		"mail.send": false, "activity:order": false, "activity:reprise.*": false,
 	} {
 		if got := builtin.Binds(name, []string{"order"}, activities); got != want {
 			t.Errorf("%s: got %v", name, got)
 		}
-	}
-	if builtin.Binds(batches.Name, nil, activities) {
-		t.Error("a program without orchestrators binds the batch")
 	}
 }

@@ -58,7 +58,7 @@ func (ex *Explainer) withReason(work history.Work, c history.Cause, hints NameHi
 		if c.Subject, r.Subject = work.Name, fmt.Sprintf("%q", work.Name); work.Version != "" {
 			r.Subject += fmt.Sprintf(" in version %q", work.Version)
 		}
-		if activity, isJob := builtin.ActivityOf(work.Name); isJob {
+		if activity, isBuiltIn := builtin.Needs(work.Name); isBuiltIn {
 			c.Reason = fmt.Sprintf("no running node or Go worker binds activity %q", activity) + reason.Offer(ex.SimilarName(work, c, hints))
 			return c
 		}

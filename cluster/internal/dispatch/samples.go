@@ -30,7 +30,7 @@ func (h *Hosts) YieldSamples() {
 // HasYielded reports whether this node has given up a sample in a task hub; see [Hosts.YieldSamples].
 func (c *Code) HasYielded(work history.Work) (yes bool) {
 	if c.anyYielded.Load() {
-		if activity, isJob := builtin.ActivityOf(work.Name); isJob && work.Kind == history.OrchestratorWork {
+		if activity, isBuiltIn := builtin.Needs(work.Name); isBuiltIn && work.Kind == history.OrchestratorWork {
 			work.Kind, work.Name = history.ActivityWork, activity
 		}
 		_, yes = c.yielded.Load(history.Work{Hub: work.Hub, Kind: work.Kind, Name: work.Name})

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/manage/batchops"
 	"github.com/reprise-run/reprise/cluster/internal/manage/family"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 func (m *Rooms) bindBatches(h api.Handlers) {
@@ -64,7 +64,7 @@ func (rs *Runs) Batches(ctx context.Context, in api.Instance) (api.Batches, erro
 // BatchesInStatus is [Runs.Batches] for an answer that must come even if another partition has no leader. Callers poll
 // open runs, so it looks at those only while they wait for a batch.
 func (rs *Runs) BatchesInStatus(ctx context.Context, in api.Instance) ([]history.BatchStatus, error) {
-	if !in.Status.Ended() && !batches.Owns(in.Name) && !slices.ContainsFunc(in.Causes, family.IsBatch) {
+	if !in.Status.Ended() && !builtin.IsOfBatch(in.Name) && !slices.ContainsFunc(in.Causes, family.IsBatch) {
 		return nil, nil
 	}
 	return rs.batchesSoon(ctx, in)
@@ -82,6 +82,6 @@ func (rs *Runs) batchesSoon(ctx context.Context, in api.Instance) ([]history.Bat
 
 // leftToBatch reports whether a job of rewinds passes over a run, because only its batch can run it again.
 func leftToBatch(c history.Change, in *api.Instance) bool {
-	isItem := in.Parent != nil && in.Parent.Name == batches.PartName && in.Status.Ended()
-	return c.Action == history.Rewind && (in.Name == batches.PartName || in.Name == batches.Name && c.HasPoint() || isItem && !c.Guard.Has(history.RunAgain, in.Name))
+	isItem := in.Parent != nil && builtin.IsPart(in.Parent.Name) && in.Status.Ended()
+	return c.Action == history.Rewind && (builtin.IsPart(in.Name) || builtin.IsBatch(in.Name) && c.HasPoint() || isItem && !c.Guard.Has(history.RunAgain, in.Name))
 }

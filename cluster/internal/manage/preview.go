@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/member/local"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/freeze"
 )
 
@@ -145,7 +145,7 @@ func (rp *Repairs) preview(ctx context.Context, c history.Change, req api.Foreca
 		return history.Preview{}, err
 	}
 	f, err := rp.forecast(ctx, req)
-	if batches.Owns(f.Instance.Name) && (c.Action == history.Terminate || c.Action == history.Suspend || c.Action == history.Purge) {
+	if builtin.IsOfBatch(f.Instance.Name) && (c.Action == history.Terminate || c.Action == history.Suspend || c.Action == history.Purge) {
 		c.Recursive = true
 	}
 	c = rp.runs.limitToFormatLevel(c)

@@ -20,7 +20,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -222,7 +222,7 @@ func (w *world) why(has ...string) {
 	for _, want := range has {
 		w.says(want, text, err)
 	}
-	if w.t.Log(text); strings.Contains(text, "Deploy a fix first") || strings.Contains(text, batches.PartName) {
+	if w.t.Log(text); strings.Contains(text, "Deploy a fix first") || strings.Contains(text, builtin.PartOf("")) {
 		w.t.Errorf("why says: %s", text)
 	}
 }
@@ -254,7 +254,7 @@ func (w *world) first(f client.Filter) client.Instance {
 	return page.Instances[0]
 }
 
-var failedParts = client.Filter{Name: batches.PartName, Status: []history.Status{history.Failed}}
+var failedParts = client.Filter{Name: builtin.AllParts, Status: []history.Status{history.Failed}}
 
 func TestRetryOfAFailedRunThroughAKill(t *testing.T) {
 	for name, j := range map[string]job{"activities": {Tolerate: 2}, "children": {Tolerate: 2, Child: true}} {
@@ -429,7 +429,7 @@ func TestABatchIsOneThing(t *testing.T) {
 		w.refused("all its items again", err)
 		w.refused("index", w.c.RewindWith(ctx, "run", client.RewindOptions{Guard: &history.Guard{From: "index"}}))
 		now, err := w.c.Overview(ctx)
-		if err != nil || slices.ContainsFunc(now.Troubles, func(t history.Trouble) bool { return t.Name == batches.PartName }) {
+		if err != nil || slices.ContainsFunc(now.Troubles, func(t history.Trouble) bool { return builtin.IsPart(t.Name) }) {
 			t.Errorf("the overview is %+v, %v", now.Troubles, err)
 		}
 
@@ -491,7 +491,7 @@ func TestPurgeAfterContinueAsNewAndRetry(t *testing.T) {
 				parts[b.Instance] = true
 			}
 		}
-		if n, err := w.c.Count(t.Context(), client.Filter{Name: batches.PartName}); err != nil || n <= int64(len(parts)) {
+		if n, err := w.c.Count(t.Context(), client.Filter{Name: builtin.AllParts}); err != nil || n <= int64(len(parts)) {
 			t.Fatalf("the history names all %d parts: %v", n, err)
 		}
 		w.must(w.c.Purge(t.Context(), "run"))

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage/family"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // The bounds of a page of items. It has one item at least, however large.
@@ -118,7 +118,7 @@ func positionOf(in *api.Instance) history.ListPosition {
 
 // partsFrom yields the open parts of a batch, and with ended also the others that have not completed. A zero position is the first.
 func (r Reader) partsFrom(ctx context.Context, batch api.InstanceRef, from history.ListPosition, ended bool) iter.Seq2[*api.Instance, error] {
-	filter := history.Filter{Parent: batch.ID, Name: batches.PartName, Status: []history.Status{history.Running, history.Suspended}}
+	filter := history.Filter{Parent: batch.ID, Name: builtin.AllParts, Status: []history.Status{history.Running, history.Suspended}}
 	if ended {
 		filter.Status = append(filter.Status, history.Pending, history.Failed, history.Canceled, history.Terminated)
 	}

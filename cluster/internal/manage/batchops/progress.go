@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/manage/family"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // Reader reads batches. It is safe for concurrent use.
@@ -55,9 +56,9 @@ func (r Reader) List(ctx context.Context, in api.Instance) (api.Batches, error) 
 // find returns the batches that an ID means, the newest first.
 func (r Reader) find(ctx context.Context, in api.Instance) (refs []api.InstanceRef, more bool, _ error) {
 	switch {
-	case in.Name == batches.Name:
+	case builtin.IsBatch(in.Name):
 		return []api.InstanceRef{in.Ref}, false, nil
-	case in.Name == batches.PartName && in.Parent != nil:
+	case builtin.IsPart(in.Name) && in.Parent != nil:
 		return []api.InstanceRef{{Hub: in.Ref.Hub, ID: in.Parent.Instance}}, false, nil
 	}
 	all, err := r.Trees.Batches(ctx, in)

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/manage/family"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/shell"
 )
@@ -204,7 +205,7 @@ func (r Retrier) stepFor(ctx context.Context, b batch) (s step, err error) {
 
 // hasFailedPart reports whether a part has failed before a time; zero: ever.
 func (r Reader) hasFailedPart(ctx context.Context, batch api.InstanceRef, before time.Time) (bool, error) {
-	filter := history.Filter{Parent: batch.ID, Name: batches.PartName, Status: []history.Status{history.Failed}, Completed: history.Period{To: before}}
+	filter := history.Filter{Parent: batch.ID, Name: builtin.AllParts, Status: []history.Status{history.Failed}, Completed: history.Period{To: before}}
 	for cursor := ""; ; {
 		page, err := r.Trees.List(ctx, batch.Hub, filter, cursor)
 		if cursor = page.Cursor; err != nil || len(page.Instances) > 0 || cursor == "" {
@@ -216,7 +217,7 @@ func (r Reader) hasFailedPart(ctx context.Context, batch api.InstanceRef, before
 // failedAbove returns the highest run that has failed because of a batch, or else the batch.
 func (r Retrier) failedAbove(ctx context.Context, in api.Instance) (api.InstanceRef, error) {
 	for range history.MaxDepth {
-		if in.Parent == nil || in.Parent.Instance.IsEntity() || in.Parent.Name == batches.PartName {
+		if in.Parent == nil || in.Parent.Instance.IsEntity() || builtin.IsPart(in.Parent.Name) {
 			break
 		}
 		parent, err := r.settledParent(ctx, in)
@@ -254,7 +255,7 @@ func failedFor(f history.RewindForecast, child history.InstanceID) bool {
 		return false
 	}
 	return f.Plan.From == nil || !slices.ContainsFunc(f.Plan.Steps, func(s history.PlannedStep) bool {
-		return s.Number == *f.Plan.From && s.Target != child && s.Name != batches.Name
+		return s.Number == *f.Plan.From && s.Target != child && !builtin.IsBatch(s.Name)
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // shortHistory is up to how many events it is cheaper to read a history than to ask each partition for children.
@@ -20,7 +20,7 @@ func (ts *Trees) Batches(ctx context.Context, in api.Instance) (all []*api.Insta
 	if may, err := ts.mayHaveBatch(ctx, in); !may {
 		return nil, err
 	}
-	filter := history.Filter{Parent: in.Ref.ID, Name: batches.Name, Created: history.Period{From: in.Created.Add(-childClockLag)}}
+	filter := history.Filter{Parent: in.Ref.ID, Name: builtin.AllBatches, Created: history.Period{From: in.Created.Add(-childClockLag)}}
 	var children []child
 	for cursor, more := "", true; more; more = cursor != "" {
 		page, err := ts.List(ctx, in.Ref.Hub, filter, cursor)
@@ -45,7 +45,7 @@ func (ts *Trees) Batches(ctx context.Context, in api.Instance) (all []*api.Insta
 
 func (ts *Trees) mayHaveBatch(ctx context.Context, in api.Instance) (bool, error) {
 	switch {
-	case in.OnWorker || in.Name == batches.PartName:
+	case in.OnWorker || builtin.IsPart(in.Name):
 		return false, nil
 	case in.HistoryEvents > shortHistory || slices.ContainsFunc(in.Causes, IsBatch):
 		return true, nil
@@ -56,12 +56,12 @@ func (ts *Trees) mayHaveBatch(ctx context.Context, in api.Instance) (bool, error
 	}
 	return page.NextEpisode != 0 || slices.ContainsFunc(page.Events, func(e history.Event) bool {
 		b, ok := e.Body.(*history.SubOrchestrationInstanceCreated)
-		return ok && b.Name == batches.Name
+		return ok && builtin.IsBatch(b.Name)
 	}), UnlessGone(err)
 }
 
 // IsBatch reports whether a run waits for a batch.
-func IsBatch(c history.Cause) bool { return c.Kind == history.WaitsForChild && c.Name == batches.Name }
+func IsBatch(c history.Cause) bool { return c.Kind == history.WaitsForChild && builtin.IsBatch(c.Name) }
 
 // InBatch reports whether a run is a batch or a part. What ends, suspends or deletes one covers all below it.
 func (ts *Trees) InBatch(ctx context.Context, ref api.InstanceRef) (bool, error) {
@@ -69,7 +69,7 @@ func (ts *Trees) InBatch(ctx context.Context, ref api.InstanceRef) (bool, error)
 		return false, nil
 	}
 	in, err := ts.Status(ctx, api.StatusRequest{Instance: ref})
-	return batches.Owns(in.Name), UnlessGone(err)
+	return builtin.IsOfBatch(in.Name), UnlessGone(err)
 }
 
 // purgeBatches begins a purge without children. It deletes the batches of the run, and returns how many runs these had.
@@ -79,8 +79,8 @@ func (ts *Trees) purgeBatches(ctx context.Context, req api.PurgeRequest) (purged
 		return 0, false, nil
 	}
 	in, err := ts.Status(ctx, api.StatusRequest{Instance: req.Instance, Run: req.Run})
-	if err != nil || batches.Owns(in.Name) || !purgeable(req, in.Status.Ended(), len(in.ToCheck) > 0) {
-		return 0, batches.Owns(in.Name), UnlessGone(err)
+	if err != nil || builtin.IsOfBatch(in.Name) || !purgeable(req, in.Status.Ended(), len(in.ToCheck) > 0) {
+		return 0, builtin.IsOfBatch(in.Name), UnlessGone(err)
 	}
 	all, err := ts.Batches(ctx, in)
 	if err != nil {

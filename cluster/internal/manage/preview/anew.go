@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
@@ -71,7 +71,7 @@ func (t *rewoundTree) checkShared(ctx context.Context, f api.Forecast) (err erro
 
 // addRestartedChild adds a child that would run again from its beginning.
 func (t *rewoundTree) addRestartedChild(ctx context.Context, req api.ForecastRequest) error {
-	if req.Child.Name == batches.Name { // its history has only its last items
+	if builtin.IsBatch(req.Child.Name) { // its history has only its last items
 		t.addUnread(fmt.Sprintf("its batch %q would run all its items again", req.Child.ID))
 		return nil
 	}

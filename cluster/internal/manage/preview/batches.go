@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
@@ -17,11 +18,11 @@ import (
 func BatchRefusal(c history.Change, in api.Instance) string {
 	anew := c.Action == history.Restart || c.Action == history.Fork
 	switch g := c.Guard.With(); {
-	case in.Name == batches.PartName && in.Parent != nil && (anew || c.Action == history.Rewind):
+	case builtin.IsPart(in.Name) && in.Parent != nil && (anew || c.Action == history.Rewind):
 		return fmt.Sprintf("it is a part of the batch %q, and cannot run again alone; %s", in.Parent.Instance, retryAdvice(in.Parent.Instance))
-	case in.Name == batches.Name && anew:
+	case builtin.IsBatch(in.Name) && anew:
 		return fmt.Sprintf("it is a batch; to run all its items again, %s the run that has started it; %s", c.Action, retryAdvice(in.Ref.ID))
-	case in.Name == batches.Name && c.Action == history.Rewind && (g.From != "" || g.WithParents):
+	case builtin.IsBatch(in.Name) && c.Action == history.Rewind && (g.From != "" || g.WithParents):
 		return "it is a batch, which has no steps to go back to; " + retryAdvice(in.Ref.ID)
 	}
 	return ""
@@ -33,7 +34,7 @@ func retryAdvice(batch history.InstanceID) string {
 
 // batchRefusal is [BatchRefusal] for the run of a request. The way to its parents must not lead through a batch, either.
 func (s *search) batchRefusal() string {
-	isPart := func(in api.Instance) bool { return in.Name == batches.PartName && in.Parent != nil }
+	isPart := func(in api.Instance) bool { return builtin.IsPart(in.Name) && in.Parent != nil }
 	if i := slices.IndexFunc(s.line, isPart); i > 0 && s.guard.WithParents {
 		batch := s.line[i].Parent.Instance
 		return fmt.Sprintf("it belongs to an item of the batch %q, which does not go back with it; %s", batch, retryAdvice(batch))
@@ -43,7 +44,7 @@ func (s *search) batchRefusal() string {
 
 // isFailedBatch reports whether the rewind of a run leaves it to its code what runs again.
 func isFailedBatch(in api.Instance) bool {
-	return in.Name == batches.Name && in.Status == history.Failed
+	return builtin.IsBatch(in.Name) && in.Status == history.Failed
 }
 
 func (t *rewoundTree) describeBatch(ctx context.Context, ref api.InstanceRef) (history.BatchStatus, error) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
@@ -191,7 +191,7 @@ func (s *search) pointIn(ctx context.Context, f api.Forecast, passed bool) (*his
 		}
 	}
 	children := slices.DeleteFunc(f.Rewind.AllChildren, func(c history.WantedChild) bool {
-		return c.Name == batches.Name || !passes(c) && !s.mayLeadToChosen(c)
+		return builtin.IsBatch(c.Name) || !passes(c) && !s.mayLeadToChosen(c)
 	})
 	if p.Below, err = s.pointsIn(ctx, f.Instance.Ref.Hub, children, passes); err != nil || !own && len(p.Below) == 0 {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/manage/scheduled"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/internal/stepnames"
@@ -291,7 +291,7 @@ func (t *rewoundTree) guardAlone(ctx context.Context, in api.Instance) {
 		t.guardSagaAbove(ctx, in)
 		return
 	}
-	if in.Parent.Name == batches.PartName && in.Status != history.Completed {
+	if builtin.IsPart(in.Parent.Name) && in.Status != history.Completed {
 		t.refuse("it is an item of a batch, which would not get its result; "+retryAdvice(parent), history.ObjectionImpossible)
 		return
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/bulkview"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/reason"
@@ -91,7 +91,7 @@ If there are more, --cursor shows the next ones; keep the filters the same.`,
 				p.Note("%v", client.ErrIncomplete)
 			}
 			if parts && !watch {
-				p.Note("the parts of batches are left out; --name %s lists them", batches.PartName)
+				p.Note("the parts of batches are left out; --name '%s' lists them", builtin.AllParts)
 			}
 			if t.Output == "json" {
 				return printListJSON(out, page, watch)
@@ -120,7 +120,7 @@ func readWithoutParts(ctx context.Context, c *client.Client, f client.Filter, li
 	for {
 		page, err := readPage(ctx, c, f, limit-len(all.Instances), options)
 		for _, in := range page.Instances {
-			if in.Name == batches.PartName && f.Name == "" && f.Parent == "" && f.IDPrefix == "" && f.WaitsFor == "" {
+			if builtin.IsPart(in.Name) && f.Name == "" && f.Parent == "" && f.IDPrefix == "" && f.WaitsFor == "" {
 				parts = true
 			} else {
 				all.Instances = append(all.Instances, in)
