@@ -26,7 +26,7 @@ type batchesPane struct {
 }
 
 const (
-	shownItems    = 20
+	shownItems    = 10
 	batchPatience = 3 * time.Second
 )
 

@@ -48,6 +48,9 @@ func TestBatchFromTheCommandAndHTTP(t *testing.T) {
 		{"batch failed strict -o json", cli.ExitOK, `"input":"b.pdf"`},
 		{"batch failed strict --retrying", cli.ExitOK, "no item is being retried"},
 		{"batch failed none", cli.ExitNotFound, "none"},
+		{"start activity:index --id plain --input \"a.pdf\" --wait", cli.ExitOK, ""},
+		{"batch failed plain", cli.ExitNotFound, "has no batch"},
+		{"batch retry plain", cli.ExitNotFound, "has no batch"},
 		{"rewind strict --dry-run", cli.ExitOK, "runs its failed items again: 1 of 3"},
 		{"purge strict --dry-run", cli.ExitOK, "Its batch is deleted, too"},
 		{"batch retry strict --dry-run", cli.ExitOK, "nothing was changed"},
@@ -56,8 +59,6 @@ func TestBatchFromTheCommandAndHTTP(t *testing.T) {
 	} {
 		if text := n.run(c.line, c.code, c.says); strings.Contains(text, "\x1b") {
 			t.Errorf("%s prints a control character", c.line)
-		} else {
-			t.Logf("%s\n%s", c.line, text)
 		}
 	}
 	answer, err := http.Get("http://" + n.HTTPAddr() + "/runtime/webhooks/durabletask/instances/lenient")

@@ -257,8 +257,6 @@ func TestExitCodesAndOutput(t *testing.T) {
 		{args: "status i -o xml", code: 2, stderr: "json or table"},
 		{args: "status", code: 2, stderr: "one instance ID"},
 		{args: "batch failed", code: 2, stderr: "one instance ID"},
-		{args: "batch failed i", code: 3, stderr: "has no batch"},
-		{args: "batch retry i", code: 3, stderr: "has no batch"},
 		{args: "batch retry i --undone maybe", code: 2, stderr: "use redo or keep"},
 		{args: "status i --tls-cert x", code: 2, stderr: "--tls-ca"},
 		{args: "up --nodes 0", code: 2, stderr: "1 to 9"},

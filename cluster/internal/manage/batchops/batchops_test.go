@@ -222,7 +222,7 @@ func (w *world) why(has ...string) {
 	for _, want := range has {
 		w.says(want, text, err)
 	}
-	if w.t.Log(text); strings.Contains(text, "Deploy a fix first") || strings.Contains(text, builtin.PartOf("")) {
+	if strings.Contains(text, "Deploy a fix first") || strings.Contains(text, builtin.PartOf("")) {
 		w.t.Errorf("why says: %s", text)
 	}
 }
@@ -467,7 +467,7 @@ func TestSuspendTerminateAndPurgeCoverAll(t *testing.T) {
 				t.Errorf("%d runs are open", n)
 			}
 			_, err := w.c.RetryBatch(ctx, b, "")
-			t.Log(err)
+			w.refused("was terminated", err)
 			all := count()
 			if n, err := w.c.Purge(ctx, "run", opts...); err != nil || int64(n) != all || count() != 0 {
 				t.Errorf("purged %d of %d: %v", n, all, err)

@@ -163,7 +163,7 @@ func batchesOf(ctx context.Context, p *cli.Program, c *client.Client, id history
 	ctx, cancel := context.WithTimeout(ctx, batchPatience)
 	defer cancel()
 	all, err := c.Batches(ctx, id)
-	if err != nil {
+	if err != nil && api.ErrorOf(err).Code != api.CodeNotSupported { // a node of release 0.6 runs none
 		p.Note("its batches, if it has any, are not shown: %v", err)
 	}
 	return all
