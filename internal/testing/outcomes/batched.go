@@ -45,8 +45,10 @@ func (c code) listCalls(_ context.Context, at callCursor) (page reprise.Page[cal
 	return page, nil
 }
 
-// playBatch repairs the service after the first end of the batch, and rewinds its run, however that has ended.
-func (o *order) playBatch(ctx context.Context, e *evidence) error {
+type batchScene struct{ *order }
+
+// play repairs the service after the first end of the batch, and rewinds its run, however that has ended.
+func (o batchScene) play(ctx context.Context, e *evidence) error {
 	h, err := client.Run(ctx, o.client, batched, o.name, client.WithID(o.currentRoot()))
 	if err != nil || !o.await() {
 		return err

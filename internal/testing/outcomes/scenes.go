@@ -97,7 +97,7 @@ func (o *order) play(e *evidence) {
 	scenes := map[Feature]func(context.Context, *evidence) error{
 		Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed, Session: o.playSession,
 		Ballot: o.playBallot, Transfers: o.playTransfers, Rush: o.playRush, Billing: o.playBilling,
-		Payroll: o.playPayroll, Invoices: o.playInvoices, Dues: o.playDues, Batched: o.playBatch,
+		Payroll: o.playPayroll, Invoices: o.playInvoices, Dues: o.playDues, Batched: batchScene{o}.play,
 	}
 	if err := scenes[o.program.Scene](ctx, e); err != nil {
 		o.complain(callsSucceed, "%v", err)
