@@ -25,10 +25,11 @@ func batchOf(lister string) Orchestrator[batchState, BatchReport] {
 }
 
 const (
-	// spreadParts is over how many parts the limit is divided at least, so that all partitions have work.
-	spreadParts = 8
+	// spreadParts is over how many parts the limit is divided at least, so that one runs while the next begins. More would
+	// cost more commits, because only the items of one partition share them.
+	spreadParts = 2
 	// maxRounds bounds the items of a part for each of its slots.
-	maxRounds = 32
+	maxRounds = 64
 	// maxPartBytes bounds the items of a part, and maxWaitingBytes those that wait when the next page is listed.
 	// maxLentBytes bounds those that all parts may give back, which the batch keeps until then.
 	maxPartBytes, maxWaitingBytes, maxLentBytes = 1 << 20, 2 << 20, 8 << 20
