@@ -10,19 +10,24 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// Older releases parked a run until the format level allowed its decisions. Each level that they knew is reached.
 func TestRunParkedForAFormatLevelGoesOn(t *testing.T) {
-	n := newSmallNode(t, "a")
-	n.loop.cfg.Programs = func(string) []string { return []string{""} }
-	in, err := n.loop.instances.load(ref("a"))
-	n.must(err)
-	in.messages = append(in.messages, newMessage(n.now, &history.EventRaised{Name: "end"}))
-	n.must(n.loop.parking.parkUntilRoom(in, &noRoomError{partition.BelowLevel, "streams need a newer format level"}))
-	n.settle()
-	n.expect("before", n.state("a"), "Running needs-upgrade")
-	n.must(n.loop.parking.recover())
-	n.settle()
-	n.expect("with a new leader", n.state("a"), "Completed []")
+	for _, newLeader := range []bool{false, true} {
+		n, level := newSmallNode(t, "a"), history.NewestLevel-1
+		n.loop.cfg.Programs = func(string) []string { return []string{""} }
+		n.loop.cfg.FormatLevel = func() int { return level }
+		in, err := n.loop.instances.load(ref("a"))
+		n.must(err)
+		in.messages = append(in.messages, newMessage(n.now, &history.EventRaised{Name: "end"}))
+		n.must(n.loop.parking.parkUntilRoom(in, &noRoomError{partition.BelowLevel, "it needs a newer format level"}))
+		n.settle()
+		n.expect("before", n.state("a"), "Running needs-upgrade")
+		if level++; newLeader {
+			n.loop.parking.belowLevel = false
+			n.must(n.loop.parking.recover())
+		}
+		n.settle()
+		n.expect("at the new level", n.state("a"), "Completed []")
+	}
 }
 
 // rolledBack runs entities with a release that is older than each writer of a state, until that is back.
