@@ -93,11 +93,11 @@ func TestBadOffersOfGoWorkersAreRefused(t *testing.T) {
 			`orchestrator "reprise.job" belongs to the cluster`: func(o *workerwire.Offer) { o.Names[history.OrchestratorWork] = []string{"reprise.job"} },
 			`"reprise.job-change" belongs to the cluster`:       func(o *workerwire.Offer) { o.Names[history.ActivityWork] = []string{"reprise.job-change"} },
 			`"reprise.schedule" belongs to the cluster`:         func(o *workerwire.Offer) { o.About.Withheld = map[string]string{"@reprise.schedule": "?"} },
-			"not sorted":                 func(o *workerwire.Offer) { o.Names[history.EntityWork] = []string{"b", "a"} },
-			"control characters":         func(o *workerwire.Offer) { o.Names[history.EntityWork] = []string{"a\x00"} },
-			"must name its process":      func(o *workerwire.Offer) { o.About.Process = "" },
-			"limits":                     func(o *workerwire.Offer) { o.Limits[history.EntityWork] = -1 },
-			"name@version":               func(o *workerwire.Offer) { o.About.Versions = []string{"order"} },
+			"not sorted":                  func(o *workerwire.Offer) { o.Names[history.EntityWork] = []string{"b", "a"} },
+			"control characters":          func(o *workerwire.Offer) { o.Names[history.EntityWork] = []string{"a\x00"} },
+			"must name its process":       func(o *workerwire.Offer) { o.About.Process = "" },
+			"limits":                      func(o *workerwire.Offer) { o.Limits[history.EntityWork] = -1 },
+			"name@version":                func(o *workerwire.Offer) { o.About.Versions = []string{"order"} },
 			"at most 1048576 are allowed": func(o *workerwire.Offer) { o.Name = strings.Repeat("x", 1<<20) },
 		} {
 			s, o := w.scriptedGoWorker("n1", "default", nil), scriptedOffer()
