@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // Past is the history of an instance that is to be rewound.
@@ -29,6 +30,8 @@ type Past struct {
 	HasUntaken  bool // events were in the inbox at the end, or came later
 	// awaitsCanceled is set if the code waits for an activity that it cancels. Old rules and plain SDKs do not.
 	awaitsCanceled bool
+	// keepsFailures is set for a batch and its parts. They go on after each failure, and try the step again themselves.
+	keepsFailures bool
 
 	ordered  []*Decision              // see [Past.InDecidedOrder]
 	deadline time.Time                // of the run
@@ -52,7 +55,7 @@ func (p *Past) AddEpisode(events []history.Event) error {
 	for _, e := range events {
 		switch b := e.Body.(type) {
 		case *history.ExecutionStarted:
-			p.Execution, p.deadline = b.ExecutionID, b.Deadline
+			p.Execution, p.deadline, p.keepsFailures = b.ExecutionID, b.Deadline, builtin.IsOfBatch(b.Name)
 		case *history.ExecutionRewound:
 			p.addPause(row, e.Time)
 			if err := p.addResets(row, e); err != nil {

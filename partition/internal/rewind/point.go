@@ -106,6 +106,9 @@ func (p *Past) wayToFailure(o Options) Way {
 		}
 	}
 	failures, canceled := p.failures()
+	if p.keepsFailures {
+		failures = nil
+	}
 	settled := p.settled(w.Cut)
 	named, rest := p.wrapped(failures), ""
 	if p.OnWorker {
