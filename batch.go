@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"time"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batches"
 )
 
@@ -28,8 +30,10 @@ type Page[Item, Cursor any] struct {
 // returns a *[BatchError]. "reprise batch retry" runs the failed items again, with their old idempotency keys, and goes
 // on with the list. It also repairs failures that were tolerated.
 //
-// For the orchestrator, the batch is one sub-orchestration. It keeps the options that the activities have now, which
-// must not include [RetryWith]. The codec must store JSON, as the default one and package encryption do.
+// An activity whose retries have no end is set aside after three attempts, and gets the further ones after the other items.
+//
+// For the orchestrator, the batch is one sub-orchestration. Except for their time limits, it keeps the options that the
+// activities have now, which must not include [RetryWith]. The codec must store JSON, as the default one and package encryption do.
 func Batch[Cursor, Item any](o *Orchestration, list Activity[Cursor, Page[Item, Cursor]], each ItemStep[Item], limit Limit, opts ...BatchOption) (BatchReport, error) {
 	options := batchOptions{limit: limit, from: *new(Cursor)}
 	for _, opt := range opts {
@@ -91,7 +95,7 @@ func (Page[Item, Cursor]) isPage() {}
 // bindBatches binds the batches whose items an activity lists, if it returns a [Page]. So they run in the programs that
 // have the codec of their items. Call it with mu held.
 func (a *activity) bindBatches(r *Registry, out reflect.Type) {
-	if out.Implements(reflect.TypeFor[interface{ isPage() }]()) {
+	if r.timeLimits[a.name] = a.options.timeLimits(); out.Implements(reflect.TypeFor[interface{ isPage() }]()) {
 		batch, part := batchOf(a.name).plain, partOf(a.name).plain
 		r.builtIn[batch.name], r.builtIn[part.name] = batch.program(r, functionOf(runBatchExecution)), part.program(r, functionOf(runPart))
 	}
@@ -102,7 +106,11 @@ func runBatch(o *Orchestration, list, each storable, cursor, item reflect.Type, 
 	if err != nil {
 		return BatchReport{}, fmt.Errorf("start a batch: %w", err)
 	}
-	report, err := batchOf(s.Lister.Name).Call(o, s)
+	var opts []ChildOption
+	if s.Lister.hasRates(o.registry) || s.Step.hasRates(o.registry) { // later releases may declare others
+		opts = append(opts, ChildTags(map[string]string{history.RatesTag: o.h.Now().UTC().Format(time.RFC3339Nano)}))
+	}
+	report, err := batchOf(s.Lister.Name).Call(o, s, opts...)
 	if failed, ok := errors.AsType[*BatchError](err); ok {
 		// The batch has failed in any case, so that retention keeps it and a rewind finds it. This code decides what that
 		// means, so a release that tolerates more can finish a run whose items cannot be repaired.

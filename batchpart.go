@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/builtin"
 )
@@ -15,6 +16,9 @@ import (
 // A part of a batch gets some items, and a share of the limit: its slots. Usually it runs them all within seconds, and
 // its end frees the slots. So that a slow item holds up nothing but its own slot, a part begins items only for some
 // time. Then it gives the others back. And when it has no more to begin, it reports the slots that fall free.
+//
+// An activity would keep its slot while the leader retries it, and a few bad items would take all. So if its retries have
+// no end, the part makes the first attempts itself, and then sets it aside. The batch asks for the rest later.
 
 var partReports = Event[partReport]{event{"reprise.batch-report", `event "reprise.batch-report"`}}
 
@@ -27,6 +31,14 @@ const (
 	partLease = 10 * time.Second
 	// slotLinger is how long a free slot waits for others, so that few messages and few parts are needed.
 	slotLinger = 250 * time.Millisecond
+	// eagerAttempts is after how many attempts an item is set aside.
+	eagerAttempts = 3
+)
+
+// These are the reasons with which a batch rewinds a part. They are in histories, so they must not change.
+const (
+	forAllUndone = "try the items again that are not done, %d at a time"
+	forSetAside  = "go on with the items that were set aside, %d at a time"
 )
 
 type partInput struct {
@@ -55,6 +67,7 @@ type partReport struct {
 	Closed bool `json:"closed"`
 	Done   int  `json:"done"`
 	Failed int  `json:"failed"`
+	Aside  int  `json:"aside,omitempty"`
 	// Slots is how many it still needs.
 	Slots int `json:"slots"`
 	// Cause is the text of the error of a failed item.
@@ -67,7 +80,8 @@ type partReport struct {
 type partError struct{ Report partReport }
 
 func (e *partError) Error() string {
-	return fmt.Sprintf("%d of the %d items of this part of a batch are done, and %d have failed", e.Report.Done, e.Report.Kept, e.Report.Failed)
+	return fmt.Sprintf("%d of the %d items of this part of a batch are done; failed: %d, set aside: %d",
+		e.Report.Done, e.Report.Kept, e.Report.Failed, e.Report.Aside)
 }
 
 func (*partError) ErrorCode() string { return "reprise.batch_part" }
@@ -78,25 +92,27 @@ type batchPart struct {
 	activity *activity // nil if the items are children
 	report   partReport
 
-	todo, failed []*partItem
-	running      int
-	untold       bool           // something has changed since the last report
-	undone       history.Undone // that of the last rewind
+	todo, failed, aside []*partItem
+	running             int
+	untold              bool           // something has changed since the last report
+	undone              history.Undone // that of the last rewind
 }
 
 type partItem struct {
 	index int
 	// last is its last try that has failed, and unclear the last one that a person was asked to check.
 	last, unclear *future
+	// givesWay is set when its attempts end only so that it can be set aside. If patient is set, they do not.
+	givesWay, patient bool
 }
 
 func runPart(o *Orchestration, in partInput) (_ partReport, err error) {
 	p := &batchPart{dispatcher: dispatcher{o: o}, partInput: in, report: partReport{Part: o.InstanceID(), Kept: len(in.Items)}}
 	if len(in.Items) == 0 || o.Parent() == nil {
-		return p.report, errors.New("only its batch can start a part")
+		return p.report, errors.New("the part has no items: it was purged, or its batch has not started it")
 	}
 	if in.Step.Task != nil {
-		if p.activity, err = in.Step.activity(); err != nil {
+		if p.activity, err = in.Step.activity(o.registry); err != nil {
 			return p.report, err
 		}
 	}
@@ -105,14 +121,15 @@ func runPart(o *Orchestration, in partInput) (_ partReport, err error) {
 	}
 	began := o.h.Now()
 	for retry := true; retry && err == nil; {
-		if err = p.run(); err == nil && len(p.failed) == 0 {
+		if err = p.run(); err == nil && len(p.failed)+len(p.aside) == 0 {
 			if p.report.Number == 0 {
 				p.report.Took = max(o.h.Now().Sub(began), 1)
 			}
 			return p.nextReport(), nil
 		} else if err == nil {
-			if p.undone, retry, err = p.awaitRetry(); retry {
-				p.takeUpFailed()
+			var rewind engine.Rewind
+			if rewind, retry, err = p.awaitRetry(); retry {
+				p.takeUp(rewind)
 			}
 		}
 	}
@@ -157,7 +174,8 @@ func (p *batchPart) run() error {
 
 func (p *batchPart) nextReport() partReport {
 	p.report.Number++
-	p.report.Failed, p.report.Slots, p.untold = len(p.failed), min(p.Slots, p.running+len(p.todo)), false
+	p.report.Failed, p.report.Aside = len(p.failed), len(p.aside)
+	p.report.Slots, p.untold = min(p.Slots, p.running+len(p.todo)), false
 	return p.report
 }
 
@@ -170,7 +188,11 @@ func (p *batchPart) begin(item *partItem) {
 			if p.report.Done++; item.unclear != nil {
 				item.unclear.withdrawCheck()
 			}
-		case !f.aborted:
+		case f.aborted:
+		case item.givesWay:
+			f.withdrawCheck() // its further attempts will tell
+			p.aside = append(p.aside, item)
+		default:
 			if item.last, p.failed = f, append(p.failed, item); f.check != nil {
 				if item.unclear != nil {
 					item.unclear.withdrawCheck()
@@ -193,11 +215,12 @@ func (p *batchPart) try(item *partItem) *future {
 	hash.Write(input)
 	key := history.StepKey(hash.Sum(nil))
 	if p.activity != nil {
-		return p.activity.start(p.o, input, anyJSON, anyJSON, []ActivityOption{activityOption(func(s *activityOptions) { s.key = key })})
+		opt := activityOption(func(s *activityOptions) { s.key, s.next = key, p.firstAttempts(item) })
+		return p.activity.start(p.o, input, anyJSON, anyJSON, []ActivityOption{opt})
 	}
 	var id ChildOption = childOption(func(s *childOptions) { s.id, s.generated = key.Child(), true })
 	if item.last != nil {
-		how := history.Adoption{Rewinds: true, Undone: p.undone}
+		how := history.Adoption{Rewinds: true, Undone: p.undone, Reason: "its batch tries it again"}
 		if errors.Is(item.last.err, ErrNotBegun) { // nothing of it may be left
 			how.Undone = how.Undone.AllowRepeats()
 		}
@@ -206,12 +229,36 @@ func (p *batchPart) try(item *partItem) *future {
 	return orchestrator{name: p.Step.Name, version: p.Step.Version}.start(p.o, input, anyJSON, []ChildOption{id})
 }
 
-// takeUpFailed plans the next try of the failed items.
-func (p *batchPart) takeUpFailed() {
-	failed := p.failed
-	p.failed = nil
-	for _, item := range failed {
-		if p.needsConsent(item) && !p.undone.AllowsRepeats() {
+// firstAttempts follows the policy of the activity until the item gives way. It returns nil if the leader is to do that.
+func (p *batchPart) firstAttempts(item *partItem) whatNext {
+	s := p.activity.options
+	policy := s.retries.policy
+	endless := policy.IsDefault() || policy != nil && policy.MaxAttempts == history.EndlessAttempts && policy.Total == 0
+	if item.givesWay = false; item.patient || !endless || s.task.ScheduleToClose > 0 || s.task.AtMostOnce {
+		return nil
+	}
+	byPolicy := s.retries.inCode(p.o)
+	return func(attempt int, f *history.Failure, err error) (backOff, bool) {
+		wait, again := byPolicy(attempt, f, err)
+		// A service that asks for a wait has no bad item, and would say the same to the next one.
+		item.givesWay = again && attempt >= eagerAttempts && f.RetryAfter() == 0
+		return wait, again && !item.givesWay
+	}
+}
+
+// takeUp plans the next try of the items that a rewind asks for. One that is not from the batch means all.
+func (p *batchPart) takeUp(rewind engine.Rewind) {
+	slotsIn := func(format string) bool {
+		_, err := fmt.Sscanf(rewind.Reason, format, &p.Slots)
+		return err == nil
+	}
+	again, patient := p.aside, slotsIn(forSetAside)
+	if p.aside, p.undone = nil, rewind.Undone; !patient {
+		slotsIn(forAllUndone)
+		again, p.failed = append(p.failed, again...), nil
+	}
+	for _, item := range again {
+		if item.patient = patient; p.needsConsent(item) && !p.undone.AllowsRepeats() {
 			p.failed = append(p.failed, item)
 		} else {
 			p.todo = append(p.todo, item)

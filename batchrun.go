@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/builtin"
@@ -35,8 +36,10 @@ const (
 	maxPartBytes, maxWaitingBytes, maxLentBytes = 1 << 20, 2 << 20, 8 << 20
 	// maxFailedParts bounds the parts that the state has for a retry.
 	maxFailedParts = 50_000
-	// rateWindow is how old the mark of the rate gets at least.
-	rateWindow = 10 * time.Second
+	// maxAside is how many items may be set aside while others wait. More mean an outage, which the batch waits out.
+	maxAside = 1000
+	// upgradePoll is how often a batch looks whether the cluster can run it.
+	upgradePoll = 10 * time.Second
 )
 
 // batchState is the input of each execution of a batch.
@@ -52,8 +55,10 @@ type batchState struct {
 	// Rounds is how many items a part gets for each slot. It follows from how long they take.
 	Rounds int `json:"rounds,omitempty"`
 
-	// Open parts run. Failed ones have ended with failed items, and those in Again wait for slots to try them again.
+	// Open parts run. Those in Aside have ended with items that are set aside, and those in Failed only with failed ones.
+	// Those in Again wait for slots to try all these again.
 	Open   []*partState   `json:"open,omitempty"`
+	Aside  []*partState   `json:"aside,omitempty"`
 	Failed []*partState   `json:"failed,omitempty"`
 	Again  []*partState   `json:"again,omitempty"`
 	Undone history.Undone `json:"undone,omitempty"` // for those
@@ -63,10 +68,6 @@ type batchState struct {
 	// ItemError and ListError are texts for people.
 	ItemError string `json:"itemError,omitempty"`
 	ListError string `json:"listError,omitempty"`
-
-	// NextMark and EndedAtNextMark will replace those of the progress.
-	NextMark        time.Time `json:"nextMark,omitzero"`
-	EndedAtNextMark int64     `json:"endedAtNextMark,omitempty"`
 }
 
 // partState is what a batch knows of a part.
@@ -95,13 +96,13 @@ type batch struct {
 
 func runBatchExecution(o *Orchestration, s batchState) (_ BatchReport, err error) {
 	if !o.h.Keys().HasSeed() { // nodes of release 0.6 can adopt no parts, so it waits for the end of the upgrade
-		if err := o.Sleep(rateWindow); err != nil {
+		if err := o.Sleep(upgradePoll); err != nil {
 			return BatchReport{}, err
 		}
 		return BatchReport{}, batchOf(s.Lister.Name).ContinueAsNew(o, s)
 	}
 	b := &batch{dispatcher: dispatcher{o: o}, batchState: s, free: s.Progress.Limit, open: map[InstanceID]*partState{}}
-	if b.lister, err = s.Lister.activity(); err != nil {
+	if b.lister, err = s.Lister.activity(o.registry); err != nil {
 		return BatchReport{}, err
 	}
 	b.resume()
@@ -109,12 +110,12 @@ func runBatchExecution(o *Orchestration, s batchState) (_ BatchReport, err error
 		if err = b.run(); err != nil {
 			break
 		}
-		if b.Progress.Failed == 0 && b.ListError == "" {
+		if b.Progress.Failed+b.Progress.SetAside == 0 && b.ListError == "" {
 			return BatchReport{Done: b.Progress.Done}, nil
 		}
-		var undone history.Undone
-		if undone, retry, err = b.awaitRetry(); retry {
-			b.retry(undone)
+		var rewind engine.Rewind
+		if rewind, retry, err = b.awaitRetry(); retry {
+			b.retry(rewind.Undone)
 		}
 		retry = retry || len(b.ended) > 0 // an event may ask for one
 	}
@@ -123,7 +124,7 @@ func runBatchExecution(o *Orchestration, s batchState) (_ BatchReport, err error
 	}
 	return BatchReport{}, withOutcome(err, &BatchError{
 		BatchReport: BatchReport{b.Progress.Done, b.Progress.Failed},
-		Stopped:     err != nil || !b.Progress.AllListed || b.waitingItems > 0,
+		Stopped:     err != nil || !b.Progress.AllListed || b.waitingItems > 0 || b.Progress.SetAside > 0,
 		Cause:       cmp.Or(b.ListError, b.ItemError, "it was canceled"),
 	})
 }
@@ -131,7 +132,7 @@ func runBatchExecution(o *Orchestration, s batchState) (_ BatchReport, err error
 // resume begins an execution.
 func (b *batch) resume() {
 	if b.Seed == "" {
-		b.Seed, b.Rounds, b.Progress.Mark, b.NextMark = b.o.NewID(), 1, b.o.h.Now(), b.o.h.Now()
+		b.Seed, b.Rounds = b.o.NewID(), 1
 	}
 	for _, r := range b.Waiting {
 		b.countWaiting(r.Items, 1)
@@ -242,21 +243,41 @@ func (b *batch) partSlots() int {
 	return min((b.Progress.Limit-1)/spreadParts+1, batches.MaxPartItems)
 }
 
-// handOut gives the free slots to the parts that are tried again, and then to new ones.
+// handOut gives the free slots to those that are next.
 func (b *batch) handOut() {
-	for len(b.Again) > 0 && b.Again[0].Slots <= b.free {
-		p := next(&b.Again)
-		b.startPart(p, partInput{}, adopting(p.Part, history.Adoption{Rewinds: true, Undone: b.Undone}))
-	}
-	for len(b.Again) == 0 && !b.Progress.Stopped && b.waitingItems > 0 && b.free > 0 {
-		slots := min(b.partSlots(), len(b.Waiting[0].Items))
+	for slots, start := b.nextPart(); start != nil && b.free > 0; slots, start = b.nextPart() {
 		if slots > b.free && !b.linger.rang {
 			b.linger.set(&b.dispatcher, slotLinger)
 			return
 		}
-		b.startNewPart(min(slots, b.free))
+		start(min(slots, b.free))
 	}
 	b.linger.reset()
+}
+
+// nextPart returns how many slots the next part can use, and how to start it; nil if none may begin.
+func (b *batch) nextPart() (slots int, start func(slots int)) {
+	switch {
+	case len(b.Again) > 0:
+		p := b.Again[0]
+		return min(b.partSlots(), p.Failed+p.Aside), func(slots int) { b.rewindPart(next(&b.Again), slots, forAllUndone, b.Undone) }
+	case b.Progress.Stopped:
+	case len(b.Aside) > 0 && (b.Progress.SetAside > maxAside || b.Progress.AllListed && b.waitingItems == 0 && !b.mayGetItemsBack()):
+		return min(b.partSlots(), b.Aside[0].Aside), func(slots int) { b.rewindPart(next(&b.Aside), slots, forSetAside, "") }
+	case b.waitingItems > 0:
+		return min(b.partSlots(), len(b.Waiting[0].Items)), b.startNewPart
+	}
+	return 0, nil
+}
+
+func (b *batch) mayGetItemsBack() bool {
+	return slices.ContainsFunc(b.Open, func(p *partState) bool { return len(p.Lent.Items) > 0 })
+}
+
+func (b *batch) rewindPart(p *partState, slots int, reason string, undone history.Undone) {
+	b.Progress.SetAside -= int64(p.Aside)
+	p.Aside, p.Slots, p.Number = 0, slots, 0 // the rewind may take a report back
+	b.startPart(p, partInput{}, adopting(p.Part, history.Adoption{Rewinds: true, Undone: undone, Reason: fmt.Sprintf(reason, slots)}))
 }
 
 func (b *batch) startNewPart(slots int) {
@@ -309,6 +330,7 @@ func (b *batch) take(p *partState, r partReport) {
 func (b *batch) count(p *partState, r partReport) {
 	b.Progress.Done += int64(r.Done - p.Done)
 	b.Progress.Failed += int64(r.Failed - p.Failed)
+	b.Progress.SetAside += int64(r.Aside - p.Aside)
 	b.NewFailures += int64(max(r.Failed-p.Excused, 0) - max(p.Failed-p.Excused, 0))
 	b.free += p.Slots - r.Slots
 	p.partReport = r
@@ -323,32 +345,31 @@ func (b *batch) partEnded(p *partState, f *future, err error) {
 	}
 	b.take(p, r)
 	if r = p.partReport; b.o.scope.err == nil { // also if somebody has ended the part by hand
-		r.Failed = r.Kept - r.Done
+		r.Failed = r.Kept - r.Done - r.Aside
 	}
 	r.Slots = 0
 	b.count(p, r)
 	delete(b.open, p.Part)
 	leave(&b.Open, p)
-	if p.future = nil; p.Failed > 0 {
+	if p.future, p.Lent = nil, (itemRange{}); p.Aside > 0 {
+		b.Aside = append(b.Aside, p)
+	} else if p.Failed > 0 {
 		b.Failed = append(b.Failed, p)
 	}
 }
 
-// retry plans the next try of all that has failed.
+// retry plans the next try of all that is not done.
 func (b *batch) retry(undone history.Undone) {
-	for _, p := range b.Failed {
+	all := slices.Concat(b.Failed, b.Aside)
+	for _, p := range all {
 		b.NewFailures -= int64(max(p.Failed-p.Excused, 0))
-		p.Excused, p.Slots = p.Failed, min(p.Given, p.Failed)
-		p.Number = 0 // a rewind may take a report back
+		p.Excused = p.Failed
 	}
-	b.Again, b.Failed, b.Undone, b.ListError = append(b.Again, b.Failed...), nil, undone, ""
+	b.Again, b.Failed, b.Aside, b.Undone, b.ListError = append(b.Again, all...), nil, nil, undone, ""
 }
 
 func (b *batch) showProgress() {
-	if now := b.o.h.Now(); now.Sub(b.NextMark) >= rateWindow {
-		b.Progress.Mark, b.Progress.EndedAtMark = b.NextMark, b.EndedAtNextMark
-		b.NextMark, b.EndedAtNextMark = now, b.Progress.Done+b.Progress.Failed
-	}
-	status, _ := json.Marshal(b.Progress) // it has only texts, numbers and a time of the partition's clock
+	b.Progress.Measure(b.o.h.Now())
+	status, _ := json.Marshal(b.Progress) // it has only texts, numbers and times of the partition's clock
 	b.o.h.SetCustomStatus(status)
 }

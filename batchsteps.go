@@ -26,6 +26,8 @@ type storedStep struct {
 	// Task is a [history.TaskScheduled] with the options, in its stored form. It is nil for an orchestrator.
 	Task     []byte `json:"task,omitempty"`
 	NoEffect bool   `json:"noEffect,omitempty"`
+	// AsBound is set if the time limits are those with which the activity is bound. They then follow its releases.
+	AsBound bool `json:"asBound,omitempty"`
 }
 
 func (d orchestrator) stored(*Orchestration) (storedStep, error) {
@@ -41,17 +43,40 @@ func (a activity) stored(o *Orchestration) (storedStep, error) {
 	if err != nil {
 		return storedStep{}, fmt.Errorf("%s: %w", a.what, err)
 	}
+	bound, isBound := o.registry.boundLimits(a.name)
+	step := storedStep{Name: a.name, NoEffect: s.noEffect, AsBound: isBound && bound == s.timeLimits()}
 	s.local = false
 	o.registry.defaults.complete(a.name, &s)
 	if q := o.h.Started().Queue; q != nil {
 		s.task.FairnessKey = cmp.Or(s.task.FairnessKey, q.Key)
 	}
 	task := &history.TaskScheduled{Retry: s.retries.policy, Timeout: s.timeout, Options: s.taskOptions()}
-	return storedStep{Name: a.name, Task: history.EncodeEvents([]history.Event{{Body: task}}), NoEffect: s.noEffect}, nil
+	step.Task = history.EncodeEvents([]history.Event{{Body: task}})
+	return step, nil
+}
+
+// timeLimits are those of each attempt. A change to them changes no history.
+type timeLimits struct{ attempt, heartbeat time.Duration }
+
+func (s activityOptions) timeLimits() timeLimits {
+	return timeLimits{s.timeout, s.task.HeartbeatTimeout}
+}
+
+func (r *Registry) boundLimits(activity string) (timeLimits, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l, ok := r.timeLimits[activity]
+	return l, ok
+}
+
+// hasRates reports whether the step declares those of a limiter.
+func (s storedStep) hasRates(r *Registry) bool {
+	a, err := s.activity(r)
+	return err == nil && a.options.task.Limiter != nil
 }
 
 // activity is the reverse of [activity.stored].
-func (s storedStep) activity() (*activity, error) {
+func (s storedStep) activity(r *Registry) (*activity, error) {
 	events, err := history.DecodeEvents(s.Task)
 	if err != nil || len(events) != 1 || events[0].Body.Kind() != history.KindTaskScheduled {
 		return nil, fmt.Errorf("read the options of activity %q: %w", s.Name, cmp.Or(err, errors.New("they are not those of a call")))
@@ -60,6 +85,9 @@ func (s storedStep) activity() (*activity, error) {
 	a.options = activityOptions{retries: Retries{policy: task.Retry}, timeout: task.Timeout, noEffect: s.NoEffect}
 	if task.Options != nil {
 		a.options.task = *task.Options
+	}
+	if now, ok := r.boundLimits(s.Name); ok && s.AsBound {
+		a.options.timeout, a.options.task.HeartbeatTimeout = now.attempt, now.heartbeat
 	}
 	if use := a.options.task.Limiter; use != nil {
 		a.options.use = limiterOptions{limiter: Limiter{name: use.Limiter, rates: use.Rates}, key: use.Key, cost: use.Cost, hasLimiter: true, hasCost: true}
@@ -128,8 +156,7 @@ func (d *dispatcher) wait() {
 	}
 }
 
-// withOutcome returns the error of a batch or a part. Alone, the outcome keeps its own type: of encrypted failures, a
-// rewind sees only the types, and it goes back to a failed child whose error seems to be the same.
+// withOutcome returns the error of a batch or a part. Alone, the outcome keeps its own type.
 func withOutcome(err, outcome error) error {
 	if err == nil {
 		return outcome
@@ -139,9 +166,9 @@ func withOutcome(err, outcome error) error {
 
 // awaitRetry comes before a run fails for its failed items. It begins a new turn, so a rewind takes back nothing else.
 // The run then comes here again, and learns that it is to try them again.
-func (d *dispatcher) awaitRetry() (undone history.Undone, retry bool, err error) {
-	before, _ := d.o.h.Rewinds()
+func (d *dispatcher) awaitRetry() (last engine.Rewind, retry bool, err error) {
+	before := d.o.h.LastRewind()
 	err = d.o.Sleep(0)
-	after, undone := d.o.h.Rewinds()
-	return undone, err == nil && after > before, err
+	last = d.o.h.LastRewind()
+	return last, err == nil && last.Number > before.Number, err
 }

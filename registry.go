@@ -39,6 +39,7 @@ type Registry struct {
 	setups        map[binding]*internalapi.Setup
 	activities    map[string]ActivityFunc
 	limits        map[string]ActivityLimits
+	timeLimits    map[string]timeLimits // of the bound descriptors of activities
 	inputs        history.Inputs
 	entities      map[string]*EntityCode // by name in lower case
 	schedules     []schedule.Spec
@@ -75,6 +76,7 @@ func WithLogger(l *slog.Logger) RegistryOption { return func(r *Registry) { r.lo
 // NewRegistry returns an empty registry.
 func NewRegistry(opts ...RegistryOption) *Registry {
 	r := &Registry{registryOptions: registryOptions{codec: JSON, edition: patches.NewestEdition}, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
+	r.timeLimits = map[string]timeLimits{}
 	r.builtIn, r.setups = map[string]engine.Program{}, map[binding]*internalapi.Setup{}
 	r.inputs = history.Inputs{Activities: map[string]string{}, Orchestrators: map[string]string{}}
 	for _, opt := range opts {
@@ -104,6 +106,7 @@ func (r *Registry) With(more *Registry) *Registry {
 		maps.Copy(both.setups, from.setups)
 		maps.Copy(both.activities, from.activities)
 		maps.Copy(both.limits, from.limits)
+		maps.Copy(both.timeLimits, from.timeLimits)
 		maps.Copy(both.inputs.Activities, from.inputs.Activities)
 		maps.Copy(both.inputs.Orchestrators, from.inputs.Orchestrators)
 		maps.Copy(both.entities, from.entities)

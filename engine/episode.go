@@ -91,7 +91,7 @@ func (x *Execution) apply(e history.Event) {
 		x.updates.updateRequested(b, x.inbox.startBytes(e))
 	case *history.ExecutionRewound:
 		// The code does not notice it: only outcomes that it has not seen come again.
-		x.rewound, x.rewinds, x.undone = x.now, x.rewinds+1, x.noteOf(e).Undone
+		x.rewound, x.lastRewind = x.now, Rewind{x.lastRewind.Number + 1, b.Reason, x.noteOf(e).Undone}
 		x.updates.dropRefusedUpdates(e)
 		if b.Fork != "" {
 			x.self.Instance, x.self.Execution = b.Fork, b.Execution

@@ -87,9 +87,8 @@ type Execution struct {
 	// now is the orchestrator's clock: the time at which the episode began.
 	now     time.Time
 	rewound time.Time // see [Handle.RewoundAt]
-	// rewinds and undone are those of [Handle.Rewinds].
-	rewinds int
-	undone  history.Undone
+	// lastRewind is that of [Handle.LastRewind].
+	lastRewind Rewind
 	// nextID is the ID of the next decision.
 	nextID int32
 	// notes is for the notes of decisions.

@@ -217,8 +217,15 @@ func (h *Handle) Cancel(p *Promise, reason string) {
 // RewoundAt returns the time of the episode with the last rewind or fork, or the zero time.
 func (h *Handle) RewoundAt() time.Time { return h.x.rewound }
 
-// Rewinds counts the rewinds and forks so far, and returns what the operator has chosen for the last one.
-func (h *Handle) Rewinds() (count int, undone history.Undone) { return h.x.rewinds, h.x.undone }
+// Rewind describes a rewind or a fork that the history has.
+type Rewind struct {
+	Number int // from 1
+	Reason string
+	Undone history.Undone
+}
+
+// LastRewind returns the last one so far, or the zero value.
+func (h *Handle) LastRewind() Rewind { return h.x.lastRewind }
 
 // SetCustomStatus sets the status that the instance shows after the episode.
 func (h *Handle) SetCustomStatus(status history.Payload) {

@@ -20,6 +20,8 @@ type BatchStatus struct {
 	// Done and Failed may lag by some seconds while the batch runs.
 	Done   int64 `json:"done"`
 	Failed int64 `json:"failed"`
+	// SetAside counts the items that were in trouble, and get their further attempts after the others.
+	SetAside int64 `json:"setAside,omitempty"`
 	// Tolerate is how many items may fail. Stopped is set if more have, or the listing has failed; no further item starts then.
 	Tolerate int64 `json:"tolerate,omitempty"`
 	Stopped  bool  `json:"stopped,omitempty"`
@@ -60,6 +62,7 @@ func (b BatchStatus) Counts() string {
 	}
 	count(b.Running, "running")
 	count(b.Retrying-b.AwaitingRepair, "being retried")
+	count(b.SetAside, "set aside for later")
 	count(b.AwaitingRepair, "waiting for a repair")
 	if b.Rate >= 10 {
 		all = append(all, fmt.Sprintf("%.0f a second", b.Rate))
@@ -71,3 +74,7 @@ func (b BatchStatus) Counts() string {
 
 // Title names it for people.
 func (b BatchStatus) Title() string { return cmp.Or(b.Item, string(b.ID)) }
+
+// RatesTag says since when a run has the rates of a limiter in its input, if that is before its start. Batches and their
+// parts have it, and a [LimitedHTTPCall] that a rewind or a fork has started.
+const RatesTag = "rates-declared"

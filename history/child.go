@@ -132,12 +132,15 @@ type Adoption struct {
 	Rewinds bool
 	// Undone is for that rewind. Only if it allows repeats does a child that was purged start from the beginning.
 	Undone Undone
+	// Reason is that of the rewind. The code of the child can read it.
+	Reason string
 }
 
 func (a *Adoption) fields(c *pack.Codec) {
-	c.Array(2)
+	c.Array(3)
 	c.Bool(&a.Rewinds)
 	pack.Text(c, &a.Undone)
+	pack.Text(c, &a.Reason)
 }
 
 // ParentInstance names an instance and one of its decisions: the one that started a child,

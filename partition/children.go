@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/pack"
 	"github.com/reprise-run/reprise/partition/internal/rows"
@@ -162,7 +163,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		start, note.Undone, note.Guard = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone, r.Guard().ForChildren()
 		note.Point = decided.Point
 	} else if how := decided.Adoption; how != nil {
-		start, note.Undone, note.Adoption = &history.ExecutionRewound{Reason: "its parent tries it again", Start: started}, how.Undone, how
+		start, note.Undone, note.Adoption = &history.ExecutionRewound{Reason: how.Reason, Start: started}, how.Undone, how
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
@@ -383,7 +384,10 @@ func (r *Record) IsRunOf(name string) bool {
 
 // RefuseAdoption returns the answer to a parent that wants a child which is gone.
 func RefuseAdoption(a Address, started *history.ExecutionStarted) OutboxMessage {
-	failure := &history.Failure{NonRetriable: true, Message: fmt.Sprintf("orchestration %q was purged or replaced; allow repeats to start it from the beginning", a.ID)}
+	failure := &history.Failure{NonRetriable: true, Message: fmt.Sprintf("orchestration %q was purged or replaced", a.ID)}
+	if !builtin.IsPart(started.Name) { // only a part has its items
+		failure.Message += "; allow repeats to start it from the beginning"
+	}
 	return answerToStart(a, started, &history.SubOrchestrationInstanceFailed{TaskID: started.Parent.TaskID, Failure: failure})
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
@@ -22,15 +23,12 @@ func (w *rewinding) declared(d *rewind.Decision) time.Time {
 	return cmp.Or(w.r.ratesInInput(), d.Time)
 }
 
-// ratesTag has the age of the rates of a [history.LimitedHTTPCall] that a rewind or a fork has started.
-const ratesTag = "rates-declared"
-
 // ratesInInput returns when the rates were declared that an instance has in its input; zero if it has none.
 func (r *Record) ratesInInput() time.Time {
-	if r.Name != history.LimitedHTTPCall {
+	if r.Name != history.LimitedHTTPCall && !builtin.IsOfBatch(r.Name) {
 		return time.Time{}
 	}
-	if at, err := time.Parse(time.RFC3339Nano, r.Tags[ratesTag]); err == nil && at.Before(r.Created) {
+	if at, err := time.Parse(time.RFC3339Nano, r.Tags[history.RatesTag]); err == nil && at.Before(r.Created) {
 		return at
 	}
 	return r.Created
@@ -39,7 +37,7 @@ func (r *Record) ratesInInput() time.Time {
 // withAgeOfRates returns the decision that starts a child again.
 func withAgeOfRates(e history.Event) history.Event {
 	if b := *e.Body.(*history.SubOrchestrationInstanceCreated); b.Name == history.LimitedHTTPCall {
-		tags := map[string]string{ratesTag: e.Time.UTC().Format(time.RFC3339Nano)}
+		tags := map[string]string{history.RatesTag: e.Time.UTC().Format(time.RFC3339Nano)}
 		maps.Copy(tags, b.Tags)
 		b.Tags, e.Body = tags, &b
 	}

@@ -50,6 +50,7 @@ type scanning struct {
 
 	mu            sync.Mutex // guards the fields below
 	broken        map[int]bool
+	trouble       bool             // their error has no code
 	keys          map[int][]string // of all calls
 	done          map[int]int      // counts the successes
 	running, most int
@@ -109,7 +110,9 @@ func (s *scanning) scan(ctx context.Context, item int) (_ reprise.None, err erro
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running--; err == nil && s.broken[item] {
+	if s.running--; err == nil && s.broken[item] && s.trouble {
+		err = fmt.Errorf("page %d cannot be read", item)
+	} else if err == nil && s.broken[item] {
 		err = reprise.NewError("torn", fmt.Sprintf("page %d is torn", item))
 	} else if err == nil {
 		s.done[item]++
@@ -354,7 +357,9 @@ func TestBatchIsOneThingForOperators(t *testing.T) {
 	for name, stop := range stops {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
-				s := (&scanning{count: 600, limit: 16, takes: func(int) time.Duration { return time.Second }}).start(t, start)
+				s := &scanning{count: 600, limit: 16, broken: setOf(1, 20, 41), opts: []reprise.BatchOption{reprise.Tolerate(3)}}
+				s.takes = func(int) time.Duration { return time.Second }
+				s.start(t, start)
 				time.Sleep(7500 * time.Millisecond)
 				mustSucceed(t, stop(s))
 				time.Sleep(3 * time.Second)
@@ -368,10 +373,18 @@ func TestBatchIsOneThingForOperators(t *testing.T) {
 				} else {
 					mustSucceed(t, s.c.RewindWith(t.Context(), "all", client.RewindOptions{Undone: history.Undone("").AllowRepeats()}))
 				}
-				s.wantReport(600, 0)
+				s.wantReport(597, 3)
+				s.mend()
+				retry, err := s.c.RetryBatch(t.Context(), "all", "")
+				mustSucceed(t, err)
+				_, err = s.c.WaitForBatchRetry(t.Context(), retry)
+				mustSucceed(t, err)
 				s.wantEachOnce(false)
+				if again := slices.DeleteFunc(slices.Collect(maps.Values(s.done)), func(n int) bool { return n == 1 }); len(again) > s.limit {
+					t.Errorf("%d items have succeeded twice", len(again))
+				}
 
-				_, err := s.c.Purge(t.Context(), "all", client.WithChildren())
+				_, err = s.c.Purge(t.Context(), "all", client.WithChildren())
 				mustSucceed(t, err)
 				eventually(t, "all runs are purged", func() bool { return len(s.runs(client.Filter{})) == 0 })
 			})

@@ -21,14 +21,47 @@ type Progress struct {
 	// Done and Failed count the items of which the parts have told. They may lag by some seconds.
 	Done   int64 `json:"done"`
 	Failed int64 `json:"failed"`
+	// SetAside counts the items that wait for further attempts without a slot.
+	SetAside int64 `json:"setAside,omitempty"`
 	// Stopped is set if the batch hands out no further items, because too many have failed or the listing has.
 	Stopped bool `json:"stopped,omitempty"`
-	// EndedAtMark items were done or had failed at the time Mark, which is some seconds back while items end.
-	Mark        time.Time `json:"mark"`
-	EndedAtMark int64     `json:"endedAtMark"`
+	// The rate is measured from Mark to Last, when the counts have last risen. NextMark will replace Mark.
+	Mark     Sample `json:"mark"`
+	NextMark Sample `json:"nextMark"`
+	Last     Sample `json:"last"`
+}
+
+// Sample says how many items were done or had failed at a time.
+type Sample struct {
+	At    time.Time `json:"at"`
+	Ended int64     `json:"ended"`
+}
+
+// rateWindow is over how long a rate is measured at least, once the batch is that old. A part reports that often.
+const rateWindow = 10 * time.Second
+
+// Measure takes a sample if the counts have risen. The first one, and one after a standstill, begin a new rate.
+func (p *Progress) Measure(now time.Time) {
+	switch s := (Sample{now, p.Done + p.Failed}); {
+	case p.Last.At.IsZero(), s.Ended > p.Last.Ended && p.standsStill(now):
+		p.Mark, p.NextMark, p.Last = s, s, s
+	case s.Ended > p.Last.Ended:
+		if p.Last = s; now.Sub(p.NextMark.At) >= rateWindow {
+			p.Mark, p.NextMark = p.NextMark, s
+		}
+	}
+}
+
+// standsStill reports whether no item has ended for much longer than the rate would have it.
+func (p Progress) standsStill(now time.Time) bool {
+	ended := time.Duration(p.Last.Ended - p.Mark.Ended)
+	return ended > 0 && now.Sub(p.Last.At) > max(3*rateWindow/2, 3*p.Last.At.Sub(p.Mark.At)/ended)
 }
 
 // Rate returns how many items have ended in each second lately.
 func (p Progress) Rate(now time.Time) float64 {
-	return float64(max(p.Done+p.Failed-p.EndedAtMark, 0)) / max(now.Sub(p.Mark), time.Second).Seconds()
+	if p.standsStill(now) {
+		return 0
+	}
+	return float64(p.Last.Ended-p.Mark.Ended) / max(p.Last.At.Sub(p.Mark.At), time.Second).Seconds()
 }

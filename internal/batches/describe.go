@@ -19,9 +19,9 @@ func Describe(id history.InstanceID, execution history.ExecutionID, status histo
 	}
 	b := history.BatchStatus{
 		ID: id, Execution: execution, Status: status, Item: p.Item, Listed: p.Listed, AllListed: p.AllListed,
-		Done: p.Done, Failed: p.Failed, Tolerate: p.Tolerate, Stopped: p.Stopped,
+		Done: p.Done, Failed: p.Failed, SetAside: p.SetAside, Tolerate: p.Tolerate, Stopped: p.Stopped,
 	}
-	if !status.Ended() {
+	if status == history.Running {
 		b.Rate = p.Rate(now)
 	}
 	return b, nil

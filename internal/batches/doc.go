@@ -6,4 +6,5 @@
 //
 // A part or a batch with a failed item ends as Failed, in a turn of its own. A rewind takes back only that turn. The
 // code notices the rewind, and tries the failed items again; so does a running batch when it gets [RetryEvent].
+// A part that has set items aside ends in the same way, and its batch rewinds it later.
 package batches

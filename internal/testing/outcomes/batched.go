@@ -29,7 +29,7 @@ func (c code) batched(o *reprise.Orchestration, name string) (reprise.BatchRepor
 	if program.has(ByChild) {
 		each = actInChild
 	}
-	return reprise.Batch(o, listCalls, each, reprise.Limit(1+program.Number%3), reprise.From(callCursor{Program: name}))
+	return reprise.Batch(o, listCalls, each, reprise.Limit(1+program.Number%3), reprise.From(callCursor{Program: name}), reprise.Tolerate(program.Number%2))
 }
 
 // listCalls returns two steps on each page.
@@ -73,16 +73,23 @@ func (o batchScene) play(ctx context.Context, e *evidence) error {
 	return nil
 }
 
-// batch checks that no item acts twice, that a run which has completed has done all, and that only a service or an
-// operator keeps it from that.
+// batch checks that no item acts twice, that a run which has completed has done all but the tolerated one, and that
+// only a service or an operator keeps it from that.
 func (j judge) batch() {
 	end := j.runs[j.root]
+	var missing []string
 	for _, s := range j.program.Steps {
 		if n := count(j.effects, func(f effect) bool { return f.Path == s.Path }); n > 1 {
 			j.complain(callActsOnce, "%s has %d effects", s.Path, n)
 		} else if n == 0 && end.Status == history.Completed {
-			j.complain(successIsReal, "%s has completed, and %s has no effect", end.ID, s.Path)
+			missing = append(missing, s.Path)
+			if count(j.requests, func(q request) bool { return q.Path == s.Path }) == 0 {
+				j.complain(successIsReal, "%s has completed, and %s was never tried", end.ID, s.Path)
+			}
 		}
+	}
+	if len(missing) > j.program.Number%2 {
+		j.complain(successIsReal, "%s has completed, and %v have no effect", end.ID, missing)
 	}
 	refused := count(j.requests, func(q request) bool { return q.life > 0 && errors.Is(q.err, errRefused) }) > 0
 	if end.Status != history.Completed && !refused && !overlap(j.met, features{Cancel, Terminate}) {

@@ -440,7 +440,7 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Billing:   {features{Start}, features{Down, Mended, Early, Backfilled, Slow, Stubborn}, features{Belated, Accrues, CatchesUp, Restart, Fork, Queued}, nil},
 	Session:   {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
 	Payroll:   {features{Charge}, features{ByChild, Local, Slow}, features{Listed, Resorts}, nil},
-	Batched:   {features{Charge}, features{Slow, Down, BrokenOff, Stubborn}, features{ByChild}, nil},
+	Batched:   {features{Charge}, features{Slow, Down, Unavailable, BrokenOff, Stubborn}, features{ByChild}, nil},
 	Invoices:  {features{Charge}, features{ByChild, Local, BrokenOff, Slow}, features{ByOutbox}, nil},
 	Dues:      {features{Signal, Book, Raise}, features{BrokenOff}, nil, nil},
 	Feed:      {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
