@@ -35,12 +35,6 @@ const (
 	eagerAttempts = 3
 )
 
-// These are the reasons with which a batch rewinds a part. They are in histories, so they must not change.
-const (
-	forAllUndone = "try the items again that are not done, %d at a time"
-	forSetAside  = "go on with the items that were set aside, %d at a time"
-)
-
 type partInput struct {
 	Step storedStep `json:"step"`
 	itemRange
@@ -220,7 +214,7 @@ func (p *batchPart) try(item *partItem) *future {
 	}
 	var id ChildOption = childOption(func(s *childOptions) { s.id, s.generated = key.Child(), true })
 	if item.last != nil {
-		how := history.Adoption{Rewinds: true, Undone: p.undone, Reason: "its batch tries it again"}
+		how := history.Adoption{Rewinds: true, Undone: p.undone}
 		if errors.Is(item.last.err, ErrNotBegun) { // nothing of it may be left
 			how.Undone = how.Undone.AllowRepeats()
 		}
@@ -248,13 +242,11 @@ func (p *batchPart) firstAttempts(item *partItem) whatNext {
 
 // takeUp plans the next try of the items that a rewind asks for. One that is not from the batch means all.
 func (p *batchPart) takeUp(rewind engine.Rewind) {
-	slotsIn := func(format string) bool {
-		_, err := fmt.Sscanf(rewind.Reason, format, &p.Slots)
-		return err == nil
+	again, patient := p.aside, false
+	if how := rewind.Adoption; how != nil {
+		p.Slots, patient = how.Slots, how.OnlyAside
 	}
-	again, patient := p.aside, slotsIn(forSetAside)
 	if p.aside, p.undone = nil, rewind.Undone; !patient {
-		slotsIn(forAllUndone)
 		again, p.failed = append(p.failed, again...), nil
 	}
 	for _, item := range again {

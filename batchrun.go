@@ -260,10 +260,10 @@ func (b *batch) nextPart() (slots int, start func(slots int)) {
 	switch {
 	case len(b.Again) > 0:
 		p := b.Again[0]
-		return min(b.partSlots(), p.Failed+p.Aside), func(slots int) { b.rewindPart(next(&b.Again), slots, forAllUndone, b.Undone) }
+		return min(b.partSlots(), p.Failed+p.Aside), func(slots int) { b.rewindPart(next(&b.Again), history.Adoption{Slots: slots, Undone: b.Undone}) }
 	case b.Progress.Stopped:
 	case len(b.Aside) > 0 && (b.Progress.SetAside > maxAside || b.Progress.AllListed && b.waitingItems == 0 && !b.mayGetItemsBack()):
-		return min(b.partSlots(), b.Aside[0].Aside), func(slots int) { b.rewindPart(next(&b.Aside), slots, forSetAside, "") }
+		return min(b.partSlots(), b.Aside[0].Aside), func(slots int) { b.rewindPart(next(&b.Aside), history.Adoption{Slots: slots, OnlyAside: true}) }
 	case b.waitingItems > 0:
 		return min(b.partSlots(), len(b.Waiting[0].Items)), b.startNewPart
 	}
@@ -274,10 +274,10 @@ func (b *batch) mayGetItemsBack() bool {
 	return slices.ContainsFunc(b.Open, func(p *partState) bool { return len(p.Lent.Items) > 0 })
 }
 
-func (b *batch) rewindPart(p *partState, slots int, reason string, undone history.Undone) {
+func (b *batch) rewindPart(p *partState, how history.Adoption) {
 	b.Progress.SetAside -= int64(p.Aside)
-	p.Aside, p.Slots, p.Number = 0, slots, 0 // the rewind may take a report back
-	b.startPart(p, partInput{}, adopting(p.Part, history.Adoption{Rewinds: true, Undone: undone, Reason: fmt.Sprintf(reason, slots)}))
+	how.Rewinds, p.Aside, p.Slots, p.Number = true, 0, how.Slots, 0 // the rewind may take a report back
+	b.startPart(p, partInput{}, adopting(p.Part, how))
 }
 
 func (b *batch) startNewPart(slots int) {

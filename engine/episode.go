@@ -91,7 +91,8 @@ func (x *Execution) apply(e history.Event) {
 		x.updates.updateRequested(b, x.inbox.startBytes(e))
 	case *history.ExecutionRewound:
 		// The code does not notice it: only outcomes that it has not seen come again.
-		x.rewound, x.lastRewind = x.now, Rewind{x.lastRewind.Number + 1, b.Reason, x.noteOf(e).Undone}
+		note := x.noteOf(e)
+		x.rewound, x.lastRewind = x.now, Rewind{x.lastRewind.Number + 1, note.Undone, note.Adoption}
 		x.updates.dropRefusedUpdates(e)
 		if b.Fork != "" {
 			x.self.Instance, x.self.Execution = b.Fork, b.Execution

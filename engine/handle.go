@@ -220,8 +220,9 @@ func (h *Handle) RewoundAt() time.Time { return h.x.rewound }
 // Rewind describes a rewind or a fork that the history has.
 type Rewind struct {
 	Number int // from 1
-	Reason string
 	Undone history.Undone
+	// Adoption is set if the parent has asked for it with [Handle.AdoptChild].
+	Adoption *history.Adoption
 }
 
 // LastRewind returns the last one so far, or the zero value.

@@ -132,15 +132,17 @@ type Adoption struct {
 	Rewinds bool
 	// Undone is for that rewind. Only if it allows repeats does a child that was purged start from the beginning.
 	Undone Undone
-	// Reason is that of the rewind. The code of the child can read it.
-	Reason string
+	// Slots and OnlyAside tell a part of a batch how many items it may run at a time after that rewind, and which.
+	Slots     int
+	OnlyAside bool
 }
 
 func (a *Adoption) fields(c *pack.Codec) {
-	c.Array(3)
+	c.Array(4)
 	c.Bool(&a.Rewinds)
 	pack.Text(c, &a.Undone)
-	pack.Text(c, &a.Reason)
+	pack.Number(c, &a.Slots)
+	c.Bool(&a.OnlyAside)
 }
 
 // ParentInstance names an instance and one of its decisions: the one that started a child,

@@ -115,7 +115,7 @@ type Note struct {
 	// SinceTry is set on the [TimerCreated] of a back-off, in a run with a [Seed]. It is how much lower the ID of the
 	// failed try is. For a local activity, it leads to the decision with which the call began.
 	SinceTry int32
-	// Adoption is set on a decision for a child that exists, and on the [ExecutionRewound] that is sent for it.
+	// Adoption is set on a decision for a child that exists, and on the [ExecutionRewound] that is sent and recorded for it.
 	Adoption *Adoption
 
 	// The other fields are for [ExecutionRewound].

@@ -163,7 +163,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		start, note.Undone, note.Guard = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone, r.Guard().ForChildren()
 		note.Point = decided.Point
 	} else if how := decided.Adoption; how != nil {
-		start, note.Undone, note.Adoption = &history.ExecutionRewound{Reason: how.Reason, Start: started}, how.Undone, how
+		start, note.Undone, note.Adoption = &history.ExecutionRewound{Reason: "its parent takes it up again", Start: started}, how.Undone, how
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))

@@ -33,6 +33,8 @@ type RewindOptions struct {
 	Undone history.Undone
 	// Asked is the start by which a parent wants the instance again, if [AskAhead] has asked for it.
 	Asked *history.ExecutionStarted
+	// Adoption is how its parent wants it again; nil: in the usual way, or not at all.
+	Adoption *history.Adoption
 	// Guard has the operator's choices; nil: there are none.
 	Guard *history.Guard
 	// Below are the points in its children, and Job and Point are for [history.EarlierExecution].

@@ -54,7 +54,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		if err != nil {
 			return nil, err
 		}
-		note.RefusedUpdates = refused
+		note.RefusedUpdates, note.Adoption = refused, o.Adoption
 		w.extra = note.Extra()
 	}
 	allowed := o.Undone.AllowsRepeats()

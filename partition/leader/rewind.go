@@ -183,7 +183,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	if p := note.Point; p != nil && p.Execution != in.record.Execution {
 		problem = errors.New("it has continued as new or gone back since the plan was made")
 	} else if p != nil || api.RewoundWithParent(in.record.Status) && (note.Adoption == nil || note.Adoption.Rewinds) {
-		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone, Guard: note.Guard, WithParent: true}
+		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone, Guard: note.Guard, WithParent: true, Adoption: note.Adoption}
 		if p != nil {
 			o.Guard, o.Below, o.Followed = p.Guard(note.Guard), p.Below, p.Followed
 		}
