@@ -30,7 +30,8 @@ var (
 	})
 )
 
-// MaxBatches is how many batches of a run the operations cover: the newest, and first those that have not completed.
+// MaxBatches is how many batches of a run [ListBatches] returns: the newest, and first those that have not completed.
+// The other operations cover all.
 const MaxBatches = 20
 
 // Batches is the answer of [ListBatches].
@@ -55,6 +56,8 @@ type FailedItemsParams struct {
 // FailedItems is a page of items.
 type FailedItems struct {
 	Items []FailedItem `json:"items"`
+	// Gone counts further failed items, whose parts were deleted. They cannot be listed or retried. Add it up over all pages.
+	Gone int64 `json:"gone,omitempty"`
 	// Cursor asks for the next page. It is empty on the last page. A page may be empty, and have a cursor.
 	Cursor string `json:"cursor,omitempty"`
 }
@@ -79,7 +82,8 @@ type FailedItem struct {
 // RetryBatchParams is the request of [RetryBatch].
 type RetryBatchParams struct {
 	ID history.InstanceID `json:"instanceId"`
-	// Undone is as for Rewind. Without it, an item stays failed if it may act twice, or if a saga has undone its steps.
+	// Undone says what happens to steps that a saga has undone: redo or keep. Append "+repeats", also to the empty text, to
+	// accept that an item may act twice. Without that consent, such items stay failed.
 	Undone history.Undone `json:"undone,omitempty"`
 }
 
@@ -108,6 +112,8 @@ type RetriedBatch struct {
 // RetriedBatches is the answer of [WaitForBatchRetry].
 type RetriedBatches struct {
 	Batches []history.BatchStatus `json:"batches"`
-	// Repaired is set if none of them has a failed item or one that is being retried, and none has failed or is held up.
+	// Repaired is set if no batch of the run has a failed item or one that is being retried, and none has failed or is held up.
 	Repaired bool `json:"repaired"`
+	// HeldUp says for people what keeps items from their try, such as a missing worker.
+	HeldUp []string `json:"heldUp,omitempty"`
 }

@@ -72,6 +72,8 @@ type Instance struct {
 	FirstCreated time.Time            `msgpack:",omitempty"`
 	// ForkOf is the instance from which this one was forked.
 	ForkOf history.InstanceID `msgpack:",omitempty"`
+	// HasBatch is set if it has started a batch. For one that was started before format level 8, it is set at its end.
+	HasBatch bool `msgpack:",omitempty"`
 	// Earlier are the executions before this one whose histories are kept, oldest first. Lists leave them out.
 	Earlier []history.EarlierExecution `msgpack:",omitempty"`
 	// Deadline is when the orchestration is canceled if it has not ended. Zero: never.

@@ -15,6 +15,8 @@ type InstancesRequest struct {
 	Limit     int                  // instances in a page; a page may be shorter
 	Below     history.InstanceID   `msgpack:",omitempty"` // only descendants of this instance; it needs [history.UnhandledLevel]
 	Payloads  bool                 // read also their input, output and custom status
+	// WithoutParts leaves out the parts of batches. It needs format level 8.
+	WithoutParts bool `msgpack:",omitempty"`
 }
 
 // InstancesPage is a page of a list of orchestrations.
@@ -34,6 +36,8 @@ type CountRequest struct {
 	Filter    history.Filter
 	By        history.GroupBy
 	After     history.ListPosition // Next of the answer before; zero: begin
+	// WithoutParts leaves out the parts of batches. It needs format level 8.
+	WithoutParts bool `msgpack:",omitempty"`
 }
 
 // CountAnswer has the next part of a count. The caller adds them up.

@@ -7,6 +7,8 @@ type RewindSummary struct {
 	Checked int64 `json:"checked"`
 	// WithParent counts those that are left to a parent that fits the filter, too. Below, only that parent counts.
 	WithParent int64 `json:"withParent,omitempty"`
+	// InBatch counts the parts and items of batches that are skipped, because only their batch runs them again.
+	InBatch int64 `json:"inBatch,omitempty"`
 	// Missing counts those that are skipped, because they have no such step.
 	Missing int64 `json:"missing,omitempty"`
 	// Accepted counts those that would be changed, at once or when another run of their schedule has ended.

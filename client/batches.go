@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"iter"
 
 	"github.com/reprise-run/reprise"
@@ -26,7 +28,7 @@ type FailedItem[Item any] struct {
 }
 
 // FailedItems yields the failed items of the batches of a run. If these differ in their types, pass the ID of one batch.
-// An error ends the loop.
+// An error ends the loop. There is one at the end if retention has deleted some of them.
 //
 //	for f, err := range client.FailedItems[Document](ctx, c, "import-7") {
 func FailedItems[Item any](ctx context.Context, c *Client, id history.InstanceID) iter.Seq2[FailedItem[Item], error] {
@@ -45,14 +47,23 @@ func FailedItems[Item any](ctx context.Context, c *Client, id history.InstanceID
 
 // FailedItems is like the function [FailedItems], but does not decode the items. It can also yield those that are being retried.
 func (c *Client) FailedItems(ctx context.Context, p api.FailedItemsParams) iter.Seq2[api.FailedItem, error] {
-	return eachItem(func(cursor string) ([]api.FailedItem, string, error) {
-		next := p
-		if cursor != "" {
-			next.Cursor = cursor
+	return func(yield func(api.FailedItem, error) bool) {
+		var gone int64
+		for item, err := range eachItem(func(cursor string) ([]api.FailedItem, string, error) {
+			next := p
+			next.Cursor = cmp.Or(cursor, p.Cursor)
+			page, err := Do(ctx, c, api.ListFailedItems, next)
+			gone += page.Gone
+			return page.Items, page.Cursor, err
+		}) {
+			if !yield(item, err) || err != nil {
+				return
+			}
 		}
-		page, err := Do(ctx, c, api.ListFailedItems, next)
-		return page.Items, page.Cursor, err
-	})
+		if gone > 0 {
+			yield(api.FailedItem{}, fmt.Errorf("list the failed items of %q: %d cannot be listed or retried, because the parts that had them were deleted", p.ID, gone))
+		}
+	}
 }
 
 // RetryBatch runs the failed items of the batches of a run again, with their old idempotency keys. If the run has failed

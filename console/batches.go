@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 )
 
 const retryBatchAction = "retry-batch"
@@ -41,9 +42,7 @@ func loadBatches(ctx context.Context, v *visit) *batchesPane {
 	for _, b := range p.Batches.Batches {
 		p.Failed, p.Retrying = p.Failed+b.Failed, p.Retrying+b.Retrying
 	}
-	p.MayRetry = slices.ContainsFunc(p.Batches.Batches, func(b history.BatchStatus) bool {
-		return b.Status == history.Failed || !b.Status.Ended() && b.Failed+b.Retrying > 0
-	})
+	p.MayRetry = slices.ContainsFunc(p.Batches.Batches, batches.Retriable)
 	if p.ShowsRetrying = p.Retrying > 0 && (p.Failed == 0 || v.Get("items") == "retrying"); p.Failed+p.Retrying > 0 {
 		page := api.FailedItemsParams{ID: v.id(), Retrying: p.ShowsRetrying, Limit: shownItems, Cursor: v.Get("items-from")}
 		p.Items, p.Err = client.Do(ctx, v.client, api.ListFailedItems, page)
@@ -80,8 +79,19 @@ func planRetryBatch(ctx context.Context, v *visit) (*plan, error) {
 		return p.Back, err
 	}
 	var err error
-	if p.Preview, err = client.Do(ctx, v.client, api.PreviewRetryBatch, params); err == nil && params.Undone.Choice() != "" {
-		p.Consequences = append(p.Consequences, fmt.Sprintf("Your choice for steps that a saga has undone is “%s”.", params.Undone.Choice()))
+	if p.Preview, err = client.Do(ctx, v.client, api.PreviewRetryBatch, params); err != nil {
+		return p, err
 	}
-	return p, err
+	if params.Undone.Choice() != "" {
+		p.Consequences = append(p.Consequences, fmt.Sprintf("Your choice for steps that a saga has undone is “%s”.", params.Undone.Choice()))
+	} else if p.Refusal == "" { // so no saga of the run is in the way, and only a child can have one
+		page, err := client.Do(ctx, v.client, api.ListFailedItems, api.FailedItemsParams{ID: v.id()})
+		if err != nil {
+			return p, err
+		}
+		if !slices.ContainsFunc(page.Items, func(item api.FailedItem) bool { return item.Child != "" }) {
+			p.Choices = nil
+		}
+	}
+	return p, nil
 }

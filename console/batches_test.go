@@ -50,6 +50,7 @@ func TestBatchOnThePageOfItsRun(t *testing.T) {
 		s.lacks(page, evil)
 		s.expect(s.ask(page+"&items-from=x", nil), http.StatusOK, "not fully shown")
 		s.dialog("action=retry-batch&id=b&allow-repeats=yes", "Repeats are allowed")
+		s.lacks("act?hub=shop&action=retry-batch&id=b", "Redo the steps")
 		repaired.Store(true)
 		s.confirm(s.dialog("action=retry-batch&id=b", "runs 25 failed items again"), "Batch")
 		time.Sleep(time.Minute)

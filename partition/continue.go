@@ -96,7 +96,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.repeated, next.rewoundUpdates = r.repeated, r.rewoundUpdates
 	next.Writer, next.Releases.Last, next.Releases.Others = r.Writer, r.Releases.Last, r.Releases.Others
 	next.EndingChildren = hasFormer
-	next.Ancestors, next.FirstCreated, next.ForkOf = r.Ancestors, r.FirstCreated, r.ForkOf
+	next.Ancestors, next.FirstCreated, next.ForkOf, next.HasBatch = r.Ancestors, r.FirstCreated, r.ForkOf, r.HasBatch
 	next.Chosen, next.Input, next.ParentRun = r.Chosen, r.Input, r.ParentRun
 	next.inherited, next.moreInherited = r.inherited, r.moreInherited
 	next.FollowsUnclear, next.FollowsEdition = r.FollowsUnclear, t.Episode.Worker != nil && r.editionWith(t.Episode.Decided) > 0

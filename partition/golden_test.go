@@ -191,6 +191,7 @@ func stored() map[string][2][]byte {
 		"messages":    {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{Backlog: []history.Untaken{{Name: "a"}}, inherited: []history.Untaken{{Name: "b"}}, moreInherited: 2}, Rules: Rules{EditionUnknown: true}}).Encode()},
 		"overtaken":   {anAddress.RecordKey(), (&Record{Name: "order", Rules: Rules{RanksOvertaken: true}}).Encode()},
 		"pinned-tags": {anAddress.RecordKey(), (&Record{Name: "order", pinnedTags: []string{"ticket"}}).Encode()},
+		"has-batch":   {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{HasBatch: true}}).Encode()},
 		"edition":     {anAddress.RecordKey(), (&Record{Name: "order", Rules: Rules{Edition: 2}}).Encode()},
 		"next-of-sdk": {anAddress.RecordKey(), (&Record{Name: "order", Rules: Rules{FollowsEdition: true}}).Encode()},
 		"family":      {anAddress.RecordKey(), (&Record{Name: "order", Suspension: Suspension{Suspended: at(3), SuspendsChildren: true, Above: history.SuspendedAbove{By: "day-1", Reason: "a check"}}}).Encode()},

@@ -263,6 +263,7 @@ func (r *Record) String() string {
 	l.flag("quiet", r.Quiet)
 	l.flag("let-fail", r.LetFail)
 	l.flag("adopted-in-first", r.AdoptedInFirst)
+	l.flag("has-batch", r.HasBatch)
 	l.flag("was-unclear", r.WasUnclear)
 	l.flag("follows-unclear", r.FollowsUnclear)
 	l.flag("ready", r.Ready)

@@ -239,4 +239,6 @@ func (r *Record) fields(c *pack.Codec) {
 	c.NeededIf(r.ForkOf != "")
 	c.Bool(&r.compact)
 	c.NeededIf(r.compact)
+	c.Bool(&r.HasBatch)
+	c.NeededIf(r.HasBatch)
 }

@@ -172,6 +172,8 @@ type Lineage struct {
 	FirstCreated time.Time
 	// ForkOf is the instance from which this one was forked. It stays when the run continues as new.
 	ForkOf history.InstanceID
+	// HasBatch is set if it has started a batch. It stays when the run continues as new or is rewound; see noteBatch.
+	HasBatch bool
 }
 
 // Rules says which rules apply to the history, and what the code that runs it can do.

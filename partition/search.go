@@ -23,6 +23,8 @@ type Search struct {
 	Filter    history.Filter
 	// Below selects only orchestrations that have it among their [Record].Ancestors. Only [Search.Find] knows it.
 	Below history.InstanceID
+	// WithoutParts leaves out the parts of batches.
+	WithoutParts bool
 	// After is where an earlier search stopped. Its zero value is the beginning.
 	After history.ListPosition
 	// MaxRows bounds how many orchestrations the search looks at.
@@ -102,12 +104,14 @@ func (q Search) eachList(r Reader, fn func(List, int64) error) error {
 		status := l.Listing.Status()
 		if (len(q.Filter.Status) == 0 || slices.Contains(q.Filter.Status, status)) &&
 			(q.Filter.Failure == "" || status == history.Failed) &&
-			builtin.Selects(q.Filter.Name, l.Name) && (q.Filter.Completed.IsZero() || status.Ended()) {
+			builtin.Selects(q.Filter.Name, l.Name) && !q.hides(l.Name) && (q.Filter.Completed.IsZero() || status.Ended()) {
 			return true, fn(l, t.Rows)
 		}
 		return true, nil
 	})
 }
+
+func (q Search) hides(name string) bool { return q.WithoutParts && builtin.IsPart(name) }
 
 // listSource returns a list with n orchestrations.
 func (q Search) listSource(l List, n int64) *source {
@@ -213,7 +217,7 @@ func (q Search) match(r Reader, a Address, rec *Record, where func(map[string]st
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", a, err)
 	}
-	if value == nil || !rec.fits(&q.Filter) || !where(rec.Tags) || q.Below != "" && !slices.Contains(rec.Ancestors, q.Below) {
+	if value == nil || !rec.fits(&q.Filter) || q.hides(rec.Name) || !where(rec.Tags) || q.Below != "" && !slices.Contains(rec.Ancestors, q.Below) {
 		return false, nil
 	}
 	if wait.Kind.WaitsForDismissal() {

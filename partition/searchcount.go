@@ -26,7 +26,7 @@ func (q Search) Count(r Reader, by history.GroupBy, add func(group string, n int
 			add(groupOf(by, l.Name, l.Listing.Status()), n)
 			return nil
 		})
-	case f.Name != "" || len(f.Status) > 0: // what orchestrations wait for is not counted by these
+	case f.Name != "" || len(f.Status) > 0 || q.WithoutParts: // what orchestrations wait for is not counted by these
 	case by == history.NotGrouped, by == history.GroupByCause && f.WaitsFor == "":
 		if done, err := q.countWaits(r, by, add); done || err != nil {
 			return next, err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/pack"
 	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
@@ -350,9 +351,13 @@ func readToDismiss(r Reader, partition uint32, hub history.TaskHub, kind history
 func (f *finder) findToCheck() error {
 	return readToDismiss(f.state, f.Partition, f.Hub, history.WaitsForCheck, func(w countedWait) error {
 		return f.readPicked(f.state, waitPrefix(f.Partition, f.Hub, w.Wait, 0), w.rows, 1, func(a Address, rec *Record) error {
+			example, text := a.ID, history.DescribeSteps(rec.ToCheck())
+			if steps := rec.ToCheck(); builtin.IsPart(rec.Name) && rec.Parent != nil && len(steps) > 0 { // all are the same
+				example, text = rec.Parent.Instance, "for items of a batch, "+steps[0].String()
+			}
 			f.found.note(history.Trouble{
-				Kind: history.TroubleToCheck, Title: "a person must check a step", Detail: detail(history.DescribeSteps(rec.ToCheck())),
-				Count: w.rows, Oldest: rec.checks.value().lastNamed, Example: a.ID, Filter: history.Filter{WaitsFor: history.WaitsForCheck.String()},
+				Kind: history.TroubleToCheck, Title: "a person must check a step", Detail: detail(text),
+				Count: w.rows, Oldest: rec.checks.value().lastNamed, Example: example, Filter: history.Filter{WaitsFor: history.WaitsForCheck.String()},
 			})
 			return nil
 		})

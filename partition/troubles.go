@@ -57,9 +57,10 @@ func (s Sample) Findings(r Reader, around Surroundings) (Findings, error) {
 	var stopped, moving []countedList
 	for _, l := range lists {
 		status := l.Listing.Status()
-		f.found.ByStatus[status.String()] += l.rows
-		if (status == history.Failed || status == history.Suspended) && !builtin.IsPart(l.Name) { // its batch stands for a part
-			stopped = append(stopped, l)
+		if !builtin.IsPart(l.Name) { // its batch stands for a part
+			if f.found.ByStatus[status.String()] += l.rows; status == history.Failed || status == history.Suspended {
+				stopped = append(stopped, l)
+			}
 		}
 		if l.Listing.Moves() {
 			moving = append(moving, l)

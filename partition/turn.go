@@ -138,6 +138,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	if err := r.noteChecks(s, a, t); err != nil {
 		return Effects{}, err
 	}
+	if err := r.noteEarlyBatch(s, a, t); err != nil {
+		return Effects{}, err
+	}
 	r.noteQuiet(&t)
 	r.limitRefusals(&t)
 	if err := r.Releases.noteReleaseNames(&t); err != nil {

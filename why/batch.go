@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 	"github.com/reprise-run/reprise/internal/builtin"
 )
 
@@ -26,8 +27,11 @@ func (a *Answer) noteBatches(to advisor, f Facts) {
 		if b.Stopped && (!b.AllListed || b.Ended() < b.Listed) {
 			a.Sentences = append(a.Sentences, stoppedText(b))
 		}
+		if !b.Stopped && b.Running == 0 && b.Retrying > 0 && b.Ended()+b.Retrying < b.Listed {
+			a.Sentences = append(a.Sentences, "The items that are being retried take up its whole limit, so no other item starts.")
+		}
 		failed, retrying = failed || b.Failed > 0, retrying || b.Retrying > 0
-		repairable = repairable || b.Status == history.Failed || !b.Status.Ended() && b.Failed+b.Retrying > 0
+		repairable = repairable || batches.Retriable(b)
 	}
 	var first []Advice
 	if failed {
@@ -44,7 +48,10 @@ func (a *Answer) noteBatches(to advisor, f Facts) {
 
 func stoppedText(b history.BatchStatus) string {
 	if b.Failed > b.Tolerate {
-		return fmt.Sprintf("It starts no further items, because more have failed than the %d that it tolerates.", b.Tolerate)
+		return fmt.Sprintf("It starts no further items, because it has more failed items than the %d that it tolerates.", b.Tolerate)
+	}
+	if b.AllListed || b.Failed >= batches.MaxFailedParts {
+		return "It starts no further items, because it can keep no more failed ones for a retry."
 	}
 	return "It starts no further items, because their listing has failed."
 }

@@ -27,7 +27,8 @@ type Facts struct {
 	ToCheck []history.StepToCheck
 	// ToCheckBelow returns sub-orchestrations of any depth that have steps to check. It may ask other nodes, so
 	// [Explain] calls it only for an ended run that it was asked about. It may be nil.
-	ToCheckBelow func() []history.InstanceID
+	// inBatch stands for the parts of batches.
+	ToCheckBelow func() (runs []history.InstanceID, inBatch bool)
 	// Batches returns the batches that it has started, or to which it belongs. It may ask other nodes, so [Explain] calls it
 	// only for one instance. It may be nil.
 	Batches func() ([]history.BatchStatus, error)
@@ -87,9 +88,9 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 			a := atRest(advisor{hub, id}, first)
 			a.Sentences = slices.Concat(a.Sentences, aboutReleases(id, first), aboutChecks(id, first), aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken), aboutReplaced(id, first.Untaken), aboutDropped(hub, id, first))
 			a.Advice = append(a.Advice, slices.Concat(advisor{hub, id}.onChecks(first), advisor{hub, id}.onUnread(first))...)
+			a.noteBatches(advisor{hub, id}, first)
 			a.noteChecksBelow(hub, first)
 			a.Advice = append(a.Advice, advisor{hub, id}.onCompleted(first)...)
-			a.noteBatches(advisor{hub, id}, first)
 			return a, nil
 		}
 		w := walk{look: look, seen: map[history.InstanceID]Facts{id: first}}

@@ -52,7 +52,11 @@ func (a *Answer) noteChecksBelow(hub history.TaskHub, f Facts) {
 	if f.ToCheckBelow == nil || !f.Status.Ended() {
 		return
 	}
-	below := f.ToCheckBelow()
+	below, inBatch := f.ToCheckBelow()
+	if inBatch {
+		a.Sentences = append(a.Sentences, "Some items of a batch may have had their effect. They are steps to check until a retry succeeds, or you dismiss them.")
+		a.Advice = append(a.Advice, Advice{"See the steps to check", advisor{hub: hub}.command("unhandled", nil, "--kind", "check")})
+	}
 	for _, id := range below[:min(len(below), maxChecksBelow)] {
 		a.Sentences = append(a.Sentences, fmt.Sprintf("Its sub-orchestration %s has steps to check.", id))
 		a.Advice = append(a.Advice, Advice{fmt.Sprintf("See the steps to check of %s", id), advisor{hub, id}.about("why")})

@@ -120,7 +120,7 @@ func (h *Handler) search(ctx context.Context, c *call) (answer, error) {
 }
 
 func (h *Handler) listPage(ctx context.Context, c *call, showTags bool) (answer, error) {
-	q := cluster.InstancesQuery{Hub: c.ref.Hub, Filter: c.query.filter(), Payloads: true, Limit: c.query.count("top"), Cursor: c.continuation()}
+	q := cluster.InstancesQuery{Hub: c.ref.Hub, Filter: c.query.filter(), Payloads: true, Limit: c.query.count("top"), Cursor: c.continuation()}.ForUser()
 	showInput := c.query.flag("showInput", true)
 	if c.query.err != nil {
 		return answer{}, c.query.err

@@ -36,7 +36,7 @@ func (s *taskHubService) QueryInstances(ctx context.Context, m *durabletask.Quer
 			Status: statusesOf(ctx, q.GetRuntimeStatus()), IDPrefix: history.InstanceID(q.GetInstanceIdPrefix().GetValue()),
 			Created: history.Period{From: wire.Bound(q.GetCreatedTimeFrom()), To: wire.Bound(q.GetCreatedTimeTo())},
 		},
-	})
+	}.ForUser())
 	if err == nil && list.Incomplete {
 		err = errListsIncomplete
 	}

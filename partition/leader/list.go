@@ -21,7 +21,7 @@ func (l *Leader) Instances(ctx context.Context, req api.InstancesRequest) (page 
 		page.Instances = nil
 		bytes := 0
 		page.Next, err = partition.Search{
-			Partition: l.loop.cfg.Partition, Hub: req.Hub, Filter: req.Filter, Below: req.Below, After: req.After, MaxRows: maxReads(req.Filter, history.NotGrouped),
+			Partition: l.loop.cfg.Partition, Hub: req.Hub, Filter: req.Filter, WithoutParts: req.WithoutParts, Below: req.Below, After: req.After, MaxRows: maxReads(req.Filter, history.NotGrouped),
 		}.Find(s, func(addr partition.Address, rec *partition.Record) (bool, error) {
 			if len(page.Instances) == req.Limit || bytes >= maxPageBytes || ctx.Err() != nil {
 				return false, ctx.Err()
@@ -47,7 +47,7 @@ func (l *Leader) CountInstances(ctx context.Context, req api.CountRequest) (a ap
 	a.Groups = make(map[string]int64)
 	a.Incomplete, err = l.search(ctx, req.Hub, req.Filter, func(s partition.Reader) (err error) {
 		a.Next, err = partition.Search{
-			Partition: l.loop.cfg.Partition, Hub: req.Hub, Filter: req.Filter, After: req.After, MaxRows: maxReads(req.Filter, req.By),
+			Partition: l.loop.cfg.Partition, Hub: req.Hub, Filter: req.Filter, WithoutParts: req.WithoutParts, After: req.After, MaxRows: maxReads(req.Filter, req.By),
 		}.Count(s, req.By, func(group string, n int64) {
 			if _, known := a.Groups[group]; known || len(a.Groups) <= maxGroups { // otherwise there will be an error
 				a.Groups[group] += n

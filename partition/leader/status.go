@@ -161,7 +161,7 @@ func describe(ref api.InstanceRef, rec *partition.Record) api.Instance {
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.KnownQueue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.Parent != nil, Restarts: rec.Restarts,
-		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, SuspendsChildren: rec.SuspendsChildren,
+		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, SuspendsChildren: rec.SuspendsChildren, HasBatch: rec.HasBatch,
 		Ancestors: rec.Ancestors, FirstCreated: rec.FirstCreated, ForkOf: rec.ForkOf, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, Begun: rec.Status != history.Pending,
 		ToCheck: rec.ToCheck(), KeptForCheck: rec.KeptForCheck(), Edition: rec.Edition, Release: rec.Releases.Last, OtherReleases: rec.Releases.Others,
 	}

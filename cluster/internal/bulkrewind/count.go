@@ -24,7 +24,7 @@ func Count(ctx context.Context, list iter.Seq2[*api.Instance, error], of Preview
 		}
 		run := in.RunStatus()
 		if inBatch(in) {
-			n.WithParent++
+			n.InBatch++
 		} else if n.todo[run.ID] = run.Parent; run.Parent != "" && !run.Parent.IsEntity() {
 			children = append(children, run.ID)
 		} else if err := n.visit(ctx, run.ID); err != nil {

@@ -85,3 +85,54 @@ func leftToBatch(c history.Change, in *api.Instance) bool {
 	isItem := in.Parent != nil && builtin.IsPart(in.Parent.Name) && in.Status.Ended()
 	return c.Action == history.Rewind && (builtin.IsPart(in.Name) || builtin.IsBatch(in.Name) && c.HasPoint() || isItem && !c.Guard.Has(history.RunAgain, in.Name))
 }
+
+// countPurgedWithOthers counts the orchestrations that a job of purges leaves to a batch or its run; see
+// [family.Trees.PurgedWith]. Those with steps to check stay anyway, and do not count.
+func (rs *Runs) countPurgedWithOthers(ctx context.Context, hub history.TaskHub, f history.Filter) (n int64, _ error) {
+	all, err := rs.CountInstances(ctx, CountQuery{Hub: hub, Filter: history.Filter{Name: builtin.AllBatches}})
+	if err != nil || all.Groups[""] == 0 || f.TopLevel {
+		return 0, err
+	}
+	held := make(map[history.InstanceID]bool) // by part, for its items
+	for _, f := range whereBatchesAre(f) {
+		for in, err := range rs.eachInstance(ctx, hub, f) {
+			if err != nil {
+				return 0, err
+			}
+			if in.Parent == nil || len(in.ToCheck) > 0 {
+				continue
+			}
+			if held[in.Parent.Instance] {
+				n++
+			} else if with, err := rs.trees.PurgedWith(ctx, *in, true); err != nil {
+				return 0, err
+			} else if with != "" {
+				n, held[in.Parent.Instance] = n+1, builtin.IsPart(in.Parent.Name)
+			}
+		}
+	}
+	return n, nil
+}
+
+// whereBatchesAre divides the filter of a job, so that of the many completed runs only batches and parts are read.
+func whereBatchesAre(f history.Filter) (all []history.Filter) {
+	unfinished := f
+	if unfinished.Status = slices.DeleteFunc(slices.Clone(f.Status), func(s history.Status) bool { return s == history.Completed }); len(unfinished.Status) > 0 {
+		all = append(all, unfinished)
+	}
+	if len(unfinished.Status) == len(f.Status) {
+		return all
+	}
+	names := []string{builtin.AllBatches, builtin.AllParts}
+	if f.Name != "" {
+		names = []string{f.Name}
+	}
+	for _, name := range names {
+		if builtin.IsBatch(name) || builtin.IsPart(name) && !hidesParts(f) {
+			completed := f
+			completed.Name, completed.Status = name, []history.Status{history.Completed}
+			all = append(all, completed)
+		}
+	}
+	return all
+}

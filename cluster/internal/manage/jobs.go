@@ -84,7 +84,7 @@ func (rp *Repairs) prepareJob(ctx context.Context, r *JobRequest) (matched int64
 		*to = sent // not those that the job itself starts
 	}
 	r.Change = rp.runs.limitToFormatLevel(withGuard(r.Change)) // a node of the previous release may run the job
-	counts, err := rp.runs.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter})
+	counts, err := rp.runs.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter}.ForUser())
 	if err != nil {
 		return 0, err
 	}
@@ -159,7 +159,7 @@ func (r *JobRunner) Use(repairs *Repairs) { r.repairs = repairs }
 
 // Page returns the next instances that a job must change.
 func (r *JobRunner) Page(ctx context.Context, j jobs.Job, after string, limit int) (ids []history.InstanceID, next string, err error) {
-	list, err := r.repairs.runs.Instances(ctx, InstancesQuery{Hub: j.Hub, Filter: j.Filter, Limit: limit, Cursor: after})
+	list, err := r.repairs.runs.Instances(ctx, InstancesQuery{Hub: j.Hub, Filter: j.Filter, Limit: limit, Cursor: after}.ForUser())
 	if err == nil && j.Change.Action == history.Rewind {
 		list.Instances = slices.DeleteFunc(list.Instances, func(in *api.Instance) bool { return leftToBatch(j.Change, in) })
 		leave := r.repairs.trees.LeaveToParents
@@ -325,7 +325,7 @@ func jobError(ctx context.Context, err error) error {
 	switch {
 	case errors.As(err, new(*scheduleError)): // the instance still needs the change, so it is not just skipped
 	case errors.Is(err, api.ErrNotFound), errors.Is(err, api.ErrEnded), errors.Is(err, api.ErrNotEnded), errors.Is(err, api.ErrStale),
-		errors.Is(err, api.ErrSuspendedAbove), errors.Is(err, api.ErrStepsToCheck):
+		errors.Is(err, api.ErrSuspendedAbove), errors.Is(err, api.ErrStepsToCheck), errors.Is(err, family.ErrInBatch):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
 	case errors.Is(err, rpc.ErrUnavailable), errors.Is(err, api.ErrNotLeading), errors.Is(err, api.ErrOverloaded),
 		errors.Is(err, api.ErrHubLimit), errors.Is(err, api.ErrFrozen), errors.Is(err, api.ErrNoSpace), ctx.Err() != nil && err != nil:

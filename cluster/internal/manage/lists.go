@@ -34,8 +34,24 @@ type InstancesQuery struct {
 	// Cursor is the one of the page before; empty for the first page.
 	Cursor string
 
-	below history.InstanceID // see [partition.Search]
+	below        history.InstanceID // see [partition.Search]
+	withoutParts bool
 }
+
+// ForUser returns the query for a filter that a user has given; see [hidesParts]. Other queries see all orchestrations.
+func (q InstancesQuery) ForUser() InstancesQuery {
+	q.withoutParts = hidesParts(q.Filter)
+	return q
+}
+
+// hidesParts reports whether a user's filter leaves out the parts of batches. Their batch stands for them, unless the
+// filter has a name, a parent, an ID prefix or a wait.
+func hidesParts(f history.Filter) bool {
+	return f.Name == "" && f.Parent == "" && f.IDPrefix == "" && f.WaitsFor == ""
+}
+
+// mayHaveParts reports whether the format level lets batches run.
+func (rs *Runs) mayHaveParts() bool { return rs.layouts.FormatLevel() >= history.RerunLevel }
 
 // InstancesList is a page of the answer, newest first.
 type InstancesList struct {
@@ -69,6 +85,7 @@ func (rs *Runs) Instances(ctx context.Context, q InstancesQuery) (list Instances
 		read: func(part uint32, after listPosition, limit int) ([]*api.Instance, listPosition, bool, error) {
 			page, err := route.Instances.Read(ctx, rs.router, api.InstancesRequest{
 				Partition: part, Hub: q.Hub, Filter: q.Filter, After: history.ListPosition{Created: after.at, ID: after.id}, Limit: limit, Payloads: q.Payloads, Below: q.below,
+				WithoutParts: q.withoutParts && rs.mayHaveParts(),
 			})
 			return page.Instances, listPosition{page.Next.Created, page.Next.ID}, page.Incomplete, err
 		},
@@ -85,6 +102,14 @@ type CountQuery struct {
 	Hub    history.TaskHub
 	Filter history.Filter
 	By     history.GroupBy
+
+	withoutParts bool
+}
+
+// ForUser is like [InstancesQuery.ForUser]. A count by cause is one for each wait.
+func (q CountQuery) ForUser() CountQuery {
+	q.withoutParts = hidesParts(q.Filter) && q.By != history.GroupByCause
+	return q
 }
 
 // CountInstances counts orchestrations. Counts by status and name take the same time for any number of
@@ -104,7 +129,7 @@ func (rs *Runs) CountInstances(ctx context.Context, q CountQuery) (api.InstanceC
 	}
 	answers := make([]api.CountAnswer, len(parts))
 	err = route.InParallel(len(parts), func(i int) (err error) {
-		answers[i], err = rs.countPartition(ctx, api.CountRequest{Partition: parts[i].ID, Hub: q.Hub, Filter: q.Filter, By: q.By})
+		answers[i], err = rs.countPartition(ctx, api.CountRequest{Partition: parts[i].ID, Hub: q.Hub, Filter: q.Filter, By: q.By, WithoutParts: q.withoutParts && rs.mayHaveParts()})
 		return err
 	})
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 func (m *Rooms) bindLists(h api.Handlers) {
 	api.Bind(h, api.ListInstances, func(ctx context.Context, c api.Call, p api.ListParams) (api.InstanceList, error) {
-		list, err := m.Runs.Instances(ctx, InstancesQuery{Hub: c.Hub, Filter: p.Filter, Payloads: p.Payloads, Limit: p.Limit, Cursor: p.Cursor})
+		list, err := m.Runs.Instances(ctx, InstancesQuery{Hub: c.Hub, Filter: p.Filter, Payloads: p.Payloads, Limit: p.Limit, Cursor: p.Cursor}.ForUser())
 		page := api.InstanceList{Cursor: list.Cursor, Incomplete: list.Incomplete}
 		for _, in := range list.Instances {
 			page.Instances = append(page.Instances, in.RunStatus())
@@ -20,7 +20,7 @@ func (m *Rooms) bindLists(h api.Handlers) {
 		return page, err
 	})
 	api.Bind(h, api.CountInstances, func(ctx context.Context, c api.Call, p api.CountParams) (api.InstanceCounts, error) {
-		return m.Runs.CountInstances(ctx, CountQuery{Hub: c.Hub, Filter: p.Filter, By: p.By})
+		return m.Runs.CountInstances(ctx, CountQuery{Hub: c.Hub, Filter: p.Filter, By: p.By}.ForUser())
 	})
 }
 

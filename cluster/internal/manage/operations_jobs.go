@@ -81,6 +81,7 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 		return p, err
 	}
 	p.Filter = r.Filter
+	var inBatch int64
 	matching := rp.runs.eachInstance(ctx, r.Hub, r.Filter)
 	switch r.Change.Action {
 	case history.Rewind, history.Restart, history.Fork:
@@ -96,17 +97,21 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 		if err != nil {
 			return p, err
 		}
-		p.Rewinds, p.Skipped = &plans, plans.Missing
+		p.Rewinds, p.Skipped = &plans, plans.Missing+plans.InBatch
 		p.Refusal = cmp.Or(p.Refusal, preview.NoneAccepted(p))
 	case history.LetFail:
 		p.Skipped, err = countIf(matching, func(in *api.Instance) bool { return !slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) })
 	case history.Purge:
 		p.Skipped, err = rp.countWaiting(ctx, r, "check", func(in *api.Instance) bool { return len(in.ToCheck) > 0 })
+		if err == nil {
+			inBatch, err = rp.runs.countPurgedWithOthers(ctx, r.Hub, r.Filter)
+			p.Skipped += inBatch
+		}
 	}
 	if err != nil {
 		return p, err
 	}
-	p.Consequences, err = rp.jobConsequences(ctx, r, p)
+	p.Consequences, err = rp.jobConsequences(ctx, r, p, inBatch)
 	return p, err
 }
 
@@ -114,9 +119,9 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 const maxExplained = 10_000
 
 // jobConsequences counts what else a person should know before a job, and returns all of it as sentences.
-func (rp *Repairs) jobConsequences(ctx context.Context, r JobRequest, p api.JobPreview) ([]string, error) {
-	facts := preview.JobFacts{JobPreview: p, Change: r.Change, HasArchive: rp.layouts.Hub(r.Hub).Archive != ""}
-	q := CountQuery{Hub: r.Hub, Filter: r.Filter}
+func (rp *Repairs) jobConsequences(ctx context.Context, r JobRequest, p api.JobPreview, inBatch int64) ([]string, error) {
+	facts := preview.JobFacts{JobPreview: p, Change: r.Change, InBatch: inBatch, HasArchive: rp.layouts.Hub(r.Hub).Archive != ""}
+	q := CountQuery{Hub: r.Hub, Filter: r.Filter}.ForUser()
 	var counts api.InstanceCounts
 	var err error
 	switch {
@@ -133,10 +138,11 @@ func (rp *Repairs) jobConsequences(ctx context.Context, r JobRequest, p api.JobP
 // countWaiting counts the orchestrations of a job that wait for something. A filter has room for one wait, so if that of
 // the job has another one, it asks waits about each orchestration.
 func (rp *Repairs) countWaiting(ctx context.Context, r JobRequest, wait string, waits func(*api.Instance) bool) (int64, error) {
-	if r.Filter.WaitsFor = cmp.Or(r.Filter.WaitsFor, wait); r.Filter.WaitsFor != wait {
+	q := CountQuery{Hub: r.Hub, Filter: r.Filter}.ForUser()
+	if q.Filter.WaitsFor = cmp.Or(r.Filter.WaitsFor, wait); q.Filter.WaitsFor != wait {
 		return countIf(rp.runs.eachInstance(ctx, r.Hub, r.Filter), waits)
 	}
-	counts, err := rp.runs.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter})
+	counts, err := rp.runs.CountInstances(ctx, q)
 	return counts.Groups[""], err
 }
 
@@ -152,10 +158,10 @@ func countIf(all iter.Seq2[*api.Instance, error], counts func(*api.Instance) boo
 	return n, nil
 }
 
-// eachInstance yields the orchestrations that fit a filter, newest first. An error ends the loop.
+// eachInstance yields the orchestrations that fit a user's filter, newest first. An error ends the loop.
 func (rs *Runs) eachInstance(ctx context.Context, hub history.TaskHub, f history.Filter) iter.Seq2[*api.Instance, error] {
 	return func(yield func(*api.Instance, error) bool) {
-		for q := (InstancesQuery{Hub: hub, Filter: f}); ; {
+		for q := (InstancesQuery{Hub: hub, Filter: f}).ForUser(); ; {
 			page, err := rs.Instances(ctx, q)
 			if err != nil {
 				yield(nil, err)

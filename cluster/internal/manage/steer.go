@@ -61,8 +61,8 @@ func (rs *Runs) Terminate(ctx context.Context, req api.TerminateRequest) (err er
 // Those that have not ended stay, with their own. Without children, it still deletes the batches of the instance.
 //
 // The children come first, so that a repeated request finds those that are left. Each has an identity that
-// belongs to the request, so the number is right even then. Errors: [local.ErrNeedsUpgrade], and those of
-// [leader.Leader.Purge].
+// belongs to the request, so the number is right even then. Errors: [local.ErrNeedsUpgrade], [family.ErrInBatch], and
+// those of [leader.Leader.Purge].
 func (rs *Runs) Purge(ctx context.Context, req api.PurgeRequest, children bool) (int64, error) {
 	return rs.trees.Purge(ctx, req, children)
 }

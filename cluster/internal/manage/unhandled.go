@@ -10,6 +10,8 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
+	"github.com/reprise-run/reprise/internal/shell"
 )
 
 // UnhandledQuery selects what nobody has handled in a task hub, and a page of it.
@@ -106,10 +108,14 @@ func (rs *Runs) stepsToCheck(ctx context.Context, q UnhandledQuery, cursor strin
 		runs.Instances, err = []*api.Instance{&in}, missing
 	}
 	for _, in := range runs.Instances {
+		where := ""
+		if builtin.IsPart(in.Name) && in.Parent != nil {
+			where = "; for its input, see " + shell.Join([]string{"reprise", "batch", "failed", string(in.Parent.Instance)})
+		}
 		for _, step := range in.ToCheck {
 			list.Signals = append(list.Signals, history.Unhandled{
 				Entity: in.Ref.ID, Operation: step.Step, Time: cmp.Or(step.Time, in.Created), More: step.More,
-				Failure: &history.Failure{Type: string(step.Cause), Message: step.String()},
+				Failure: &history.Failure{Type: string(step.Cause), Message: step.String() + where},
 			})
 		}
 	}

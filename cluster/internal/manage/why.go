@@ -62,7 +62,7 @@ func (dg *Diagnosis) Why(ctx context.Context, ref api.InstanceRef) (why.Answer, 
 		facts.CodecWait = func(c history.Cause, w *history.Worker) string {
 			return dg.hosts.CodecWait(ctx, api.InstanceRef{Hub: ref.Hub, ID: id}, c, w)
 		}
-		facts.ToCheckBelow = func() []history.InstanceID {
+		facts.ToCheckBelow = func() ([]history.InstanceID, bool) {
 			return dg.trees.ToCheckBelow(ctx, api.InstanceRef{Hub: ref.Hub, ID: id})
 		}
 		facts.Batches = func() ([]history.BatchStatus, error) {

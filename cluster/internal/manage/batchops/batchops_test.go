@@ -454,9 +454,7 @@ func TestSuspendTerminateAndPurgeCoverAll(t *testing.T) {
 			b := w.batch().ID
 			count := func(status ...history.Status) int64 {
 				time.Sleep(time.Minute)
-				n, err := w.c.Count(ctx, client.Filter{Status: status})
-				w.must(err)
-				return n
+				return w.count(client.Filter{Status: status}) + w.count(client.Filter{Status: status, Name: builtin.AllParts})
 			}
 			w.must(w.c.Suspend(ctx, b, "", client.WithoutChildren()))
 			if n := count(history.Running); n != 1 {
@@ -495,8 +493,8 @@ func TestPurgeAfterContinueAsNewAndRetry(t *testing.T) {
 			t.Fatalf("the history names all %d parts: %v", n, err)
 		}
 		w.must(w.c.Purge(t.Context(), "run"))
-		if n, err := w.c.Count(t.Context(), client.Filter{}); err != nil || n != 0 {
-			t.Errorf("%d runs are left: %v", n, err)
+		if n := w.count(client.Filter{}) + w.count(client.Filter{Name: builtin.AllParts}); n != 0 {
+			t.Errorf("%d runs are left", n)
 		}
 	})
 }

@@ -30,10 +30,12 @@ type cursor struct {
 	Batch history.InstanceID
 	Part  history.ListPosition
 	From  int32 // the first decision of the next item
+	// Counted is how many failed items the batch had before its first page, and Unseen how many of them no page has had.
+	Counted, Unseen int64
 }
 
 func (c cursor) String() string {
-	data, _ := json.Marshal(c) // it has only texts, a number and the time of a start
+	data, _ := json.Marshal(c) // it has only texts, numbers and the time of a start
 	return base64.RawURLEncoding.EncodeToString(data)
 }
 
@@ -57,55 +59,121 @@ func (r Reader) FailedItems(ctx context.Context, in api.Instance, p api.FailedIt
 	if p.Limit < 0 {
 		return page, fmt.Errorf("%w: a page of %d items", api.ErrInvalid, p.Limit)
 	}
-	refs, _, err := r.find(ctx, in)
+	all, err := r.find(ctx, in)
 	if err != nil {
 		return page, err
 	}
-	if len(refs) == 0 {
+	if len(all) == 0 {
 		return page, noBatch(in.Ref.ID)
 	}
 	if from.Batch != "" {
-		i := slices.IndexFunc(refs, func(ref api.InstanceRef) bool { return ref.ID == from.Batch })
+		i := slices.IndexFunc(all, func(b *api.Instance) bool { return b.Ref.ID == from.Batch })
 		if i < 0 {
 			return page, fmt.Errorf("%w: the batch of the cursor is gone; begin with the first page", api.ErrInvalid)
 		}
-		refs = refs[i:]
+		all = all[i:]
 	}
-	page.Items = []api.FailedItem{}
-	limit, bytes, parts := min(cmp.Or(p.Limit, defaultItems), maxItems), 0, 0
-	for _, ref := range refs {
-		for part, err := range r.partsFrom(ctx, ref, from.Part, !p.Retrying) {
-			if err != nil {
-				return page, err
-			}
-			at := cursor{Batch: ref.ID, Part: positionOf(part)}
-			if at.Part.ID == from.Part.ID {
-				at.From = from.From
-			}
-			if parts++; parts > maxPageParts {
-				page.Cursor = at.String()
-				return page, nil
-			}
-			items, err := r.itemsOf(ctx, part.Ref, p.Retrying)
-			if family.UnlessGone(err) != nil {
-				return page, fmt.Errorf("read the part %q: %w", part.Ref.ID, err)
-			}
-			for _, it := range items {
-				if it.first < at.From {
-					continue
-				}
-				if bytes += len(it.Input) + it.Failure.Bytes(); len(page.Items) == limit || len(page.Items) > 0 && bytes > maxPageBytes {
-					at.From = it.first
-					page.Cursor = at.String()
-					return page, nil
-				}
-				it.Batch = ref.ID
-				page.Items = append(page.Items, it.FailedItem)
-			}
+	f := pageFiller{Reader: r, retrying: p.Retrying, limit: min(cmp.Or(p.Limit, defaultItems), maxItems)}
+	f.page.Items = []api.FailedItem{}
+	for _, b := range slices.DeleteFunc(all, isCompleted) {
+		if from.Batch != b.Ref.ID {
+			from = cursor{Batch: b.Ref.ID}
 		}
-		from = cursor{}
+		if err := f.add(ctx, b.Ref, from); family.UnlessGone(err) != nil || f.page.Cursor != "" {
+			return f.page, err
+		}
 	}
-	return page, nil
+	return f.page, nil
+}
+
+// pageFiller makes one page of items.
+type pageFiller struct {
+	Reader
+	retrying            bool
+	limit, bytes, parts int
+	page                api.FailedItems
+}
+
+// add adds the items of a batch. It sets the cursor if the page is full.
+func (f *pageFiller) add(ctx context.Context, ref api.InstanceRef, from cursor) error {
+	at := from
+	if from.Part.ID == "" && !f.retrying {
+		b, err := f.readCounts(ctx, ref)
+		if err != nil {
+			return err
+		}
+		at.Counted, at.Unseen = b.Failed, b.Failed
+	}
+	for part, err := range f.partsFrom(ctx, ref, from.Part, !f.retrying) {
+		if err != nil {
+			return err
+		}
+		if at.Part, at.From = positionOf(part), 0; at.Part.ID == from.Part.ID {
+			at.From = from.From
+		}
+		if f.parts++; f.parts > maxPageParts {
+			f.page.Cursor = at.String()
+			return nil
+		}
+		if part.Status == history.Canceled || part.Status == history.Terminated { // the batch counts all that it has left undone
+			at.Unseen = 0
+		}
+		items, err := f.itemsOf(ctx, part.Ref, f.retrying)
+		if family.UnlessGone(err) != nil {
+			return fmt.Errorf("read the part %q: %w", part.Ref.ID, err)
+		}
+		for _, it := range items {
+			if it.first < at.From {
+				continue
+			}
+			if f.bytes += len(it.Input) + it.Failure.Bytes(); len(f.page.Items) == f.limit || len(f.page.Items) > 0 && f.bytes > maxPageBytes {
+				at.From = it.first
+				f.page.Cursor = at.String()
+				return nil
+			}
+			it.Batch, at.Unseen = ref.ID, at.Unseen-1
+			f.page.Items = append(f.page.Items, it.FailedItem)
+		}
+	}
+	if at.Unseen <= 0 {
+		return nil
+	}
+	gone, err := f.stillCounts(ctx, ref, at.Counted)
+	if gone {
+		f.page.Gone += at.Unseen
+	}
+	return err
+}
+
+// stillCounts reports whether a batch has at least n failed items for sure. Its count is too high while it retries some.
+func (r Reader) stillCounts(ctx context.Context, ref api.InstanceRef, n int64) (bool, error) {
+	b, err := r.read(ctx, ref)
+	if err != nil || b.Failed < n {
+		return false, err
+	}
+	for _, part := range b.parts {
+		if rewound, err := r.wasRewound(ctx, part); rewound || err != nil {
+			return false, err
+		}
+	}
+	hasNews := func(c history.Cause) bool { // the outcome of a part is on its way
+		isOpen := func(p openPart) bool { return string(p.Ref.ID) == c.Target }
+		return c.Kind == history.WaitsForTurn || c.Kind == history.WaitsForCode || c.Kind == history.WaitsForChild && c.More == 0 && !slices.ContainsFunc(b.parts, isOpen)
+	}
+	return !slices.ContainsFunc(b.run.Causes, hasNews), nil
+}
+
+// countGone returns how many failed items of a batch are in parts that were deleted. It gives up on a long list.
+func (r Reader) countGone(ctx context.Context, b batch) (int64, error) {
+	const maxPages = 4
+	p := api.FailedItemsParams{Limit: maxItems}
+	for i := 0; i < maxPages && b.Failed > 0; i++ {
+		page, err := r.FailedItems(ctx, b.run, p)
+		if p.Cursor = page.Cursor; err != nil || p.Cursor == "" {
+			return page.Gone, err
+		}
+	}
+	return 0, nil
 }
 
 func noBatch(id history.InstanceID) error {
@@ -219,6 +287,8 @@ func (t *tries) note(e history.Event) {
 		t.fail(b.TaskID, b.Failure, e.Time)
 	case *history.SubOrchestrationInstanceFailed:
 		t.fail(b.TaskID, b.Failure, e.Time)
+	case *history.TaskCancelRequested:
+		t.cancel(b.TaskID)
 	case *history.TaskCanceled:
 		t.cancel(b.TaskID)
 	case *history.SubOrchestrationInstanceCanceled:

@@ -3,6 +3,7 @@ package batchops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -45,59 +46,66 @@ type openItem struct {
 
 // List returns the progress of the batches of a run, or of the batch to which it belongs.
 func (r Reader) List(ctx context.Context, in api.Instance) (api.Batches, error) {
-	all, more, err := r.readAll(ctx, in)
-	list := api.Batches{Batches: []history.BatchStatus{}, More: more}
+	found, err := r.find(ctx, in)
+	if err != nil {
+		return api.Batches{}, err
+	}
+	list := api.Batches{Batches: []history.BatchStatus{}, More: len(found) > api.MaxBatches}
+	for i := len(found) - 1; i >= 0 && len(found) > api.MaxBatches; i-- {
+		if isCompleted(found[i]) {
+			found = slices.Delete(found, i, i+1)
+		}
+	}
+	all, err := r.readAll(ctx, found[:min(len(found), api.MaxBatches)])
 	for _, b := range all {
 		list.Batches = append(list.Batches, b.BatchStatus)
 	}
 	return list, err
 }
 
+func isCompleted(in *api.Instance) bool { return in.Status == history.Completed }
+
 // find returns the batches that an ID means, the newest first.
-func (r Reader) find(ctx context.Context, in api.Instance) (refs []api.InstanceRef, more bool, _ error) {
+func (r Reader) find(ctx context.Context, in api.Instance) ([]*api.Instance, error) {
 	switch {
 	case builtin.IsBatch(in.Name):
-		return []api.InstanceRef{in.Ref}, false, nil
+		return []*api.Instance{&in}, nil
 	case builtin.IsPart(in.Name) && in.Parent != nil:
-		return []api.InstanceRef{{Hub: in.Ref.Hub, ID: in.Parent.Instance}}, false, nil
-	}
-	all, err := r.Trees.Batches(ctx, in)
-	more = len(all) > api.MaxBatches
-	for i := len(all) - 1; i >= 0 && len(all) > api.MaxBatches; i-- {
-		if all[i].Status == history.Completed {
-			all = slices.Delete(all, i, i+1)
+		b, err := r.Trees.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: in.Ref.Hub, ID: in.Parent.Instance}})
+		if err != nil {
+			return nil, family.UnlessGone(err)
 		}
+		return []*api.Instance{&b}, nil
 	}
-	for _, b := range all[:min(len(all), api.MaxBatches)] {
-		refs = append(refs, b.Ref)
-	}
-	return refs, more, err
+	return r.Trees.Batches(ctx, in)
 }
 
-func (r Reader) readAll(ctx context.Context, in api.Instance) (all []batch, more bool, _ error) {
-	refs, more, err := r.find(ctx, in)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, ref := range refs {
-		if b, err := r.read(ctx, ref); err == nil {
+func (r Reader) readAll(ctx context.Context, found []*api.Instance) (all []batch, _ error) {
+	for _, in := range found {
+		if b, err := r.read(ctx, in.Ref); err == nil {
 			all = append(all, b)
 		} else if family.UnlessGone(err) != nil {
-			return nil, false, err
+			return nil, err
 		}
 	}
-	return all, more, nil
+	return all, nil
+}
+
+// readCounts is [Reader.read] without the open items.
+func (r Reader) readCounts(ctx context.Context, ref api.InstanceRef) (b batch, err error) {
+	if b.run, err = r.Trees.Status(ctx, api.StatusRequest{Instance: ref, Payloads: true}); err != nil {
+		return b, fmt.Errorf("read the batch %q: %w", ref.ID, err)
+	}
+	b.run.Input = nil // it may have a page of items
+	b.BatchStatus, err = batches.Describe(ref.ID, b.run.Execution, b.run.Status, b.run.CustomStatus, r.Clock())
+	return b, err
 }
 
 // read looks at a batch and at its open parts. Its cost does not depend on the number of items.
 func (r Reader) read(ctx context.Context, ref api.InstanceRef) (b batch, err error) {
-	if b.run, err = r.Trees.Status(ctx, api.StatusRequest{Instance: ref, Payloads: true}); err != nil {
-		return b, fmt.Errorf("read the batch %q: %w", ref.ID, err)
-	}
-	if b.BatchStatus, err = batches.Describe(ref.ID, b.run.Execution, b.run.Status, b.run.CustomStatus, r.Clock()); err != nil {
+	if b, err = r.readCounts(ctx, ref); err != nil {
 		return b, err
 	}
-	b.run.Input = nil // it may have a page of items
 	parts, err := r.openChildren(ctx, b.run)
 	if err != nil {
 		return b, err
@@ -144,22 +152,49 @@ func (r Reader) openItems(ctx context.Context, part api.Instance) (all []openIte
 
 // openChildren returns the children for which a run waits, unless they have just ended, or have not begun.
 func (r Reader) openChildren(ctx context.Context, parent api.Instance) ([]api.Instance, error) {
-	all := make([]api.Instance, len(parent.Causes))
+	ids, err := r.awaitedChildren(ctx, parent)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]api.Instance, len(ids))
 	var reads errgroup.Group
-	for i, c := range parent.Causes {
-		if c.Kind != history.WaitsForChild || c.More > 0 {
-			continue
-		}
+	reads.SetLimit(batches.MaxPartItems)
+	for i, id := range ids {
 		reads.Go(func() (err error) {
-			ref := api.InstanceRef{Hub: parent.Ref.Hub, ID: history.InstanceID(c.Target)}
+			ref := api.InstanceRef{Hub: parent.Ref.Hub, ID: id}
 			if all[i], err = r.Trees.Status(ctx, api.StatusRequest{Instance: ref}); family.UnlessGone(err) != nil {
 				return fmt.Errorf("read %q in a batch: %w", ref.ID, err)
 			}
 			return nil
 		})
 	}
-	err := reads.Wait()
+	err = reads.Wait()
 	return slices.DeleteFunc(all, func(in api.Instance) bool { return in.Ref.ID == "" || in.Status.Ended() }), err
+}
+
+// awaitedChildren searches for the open parts of a batch if its status cannot name them all. That of a part always can.
+func (r Reader) awaitedChildren(ctx context.Context, parent api.Instance) (ids []history.InstanceID, _ error) {
+	if !builtin.IsBatch(parent.Name) || !slices.ContainsFunc(parent.Causes, func(c history.Cause) bool { return c.More > 0 }) {
+		for _, c := range parent.Causes {
+			if c.Kind == history.WaitsForChild && c.More == 0 {
+				ids = append(ids, history.InstanceID(c.Target))
+			}
+		}
+		return ids, nil
+	}
+	for part, err := range r.partsFrom(ctx, parent.Ref, history.ListPosition{}, false) {
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, part.Ref.ID)
+	}
+	return ids, nil
+}
+
+// wasRewound reports whether a part has not begun with its present execution.
+func (r Reader) wasRewound(ctx context.Context, part openPart) (bool, error) {
+	_, err := r.Trees.Status(ctx, api.StatusRequest{Instance: part.Ref, Run: api.Run(part.Execution)})
+	return errors.Is(err, api.ErrReplaced), family.UnlessGone(err)
 }
 
 // isFailing reports whether a step is being retried, or waits for a repair.

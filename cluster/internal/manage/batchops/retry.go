@@ -127,14 +127,18 @@ func (r Retrier) prod(ctx context.Context, s *step, who api.RequestIdentity) err
 
 func (r Retrier) plan(ctx context.Context, in api.Instance, undone history.Undone) (p plan, _ error) {
 	if err := undone.Validate(); err != nil {
-		return p, fmt.Errorf("%w: %w", api.ErrInvalid, err)
+		return p, fmt.Errorf(`%w: %w; append "+repeats", also to the empty text, to run the items that may act twice`, api.ErrInvalid, err)
 	}
-	all, more, err := r.readAll(ctx, in)
+	found, err := r.find(ctx, in)
 	if err != nil {
 		return p, err
 	}
-	if len(all) == 0 {
+	if len(found) == 0 {
 		return p, noBatch(in.Ref.ID)
+	}
+	all, err := r.readAll(ctx, slices.DeleteFunc(found, isCompleted))
+	if err != nil {
+		return p, err
 	}
 	for _, b := range all {
 		if b.Status == history.Canceled || b.Status == history.Terminated {
@@ -145,6 +149,16 @@ func (r Retrier) plan(ctx context.Context, in api.Instance, undone history.Undon
 		s, err := r.stepFor(ctx, b)
 		if err != nil {
 			return p, err
+		}
+		gone, err := r.countGone(ctx, b)
+		if family.UnlessGone(err) != nil {
+			return p, err
+		}
+		if s.Failed = max(s.Failed-gone, 0); gone > 0 {
+			p.notes = append(p.notes, fmt.Sprintf("The batch %q cannot run %s again, because the parts that had them were deleted.", b.Title(), amount(gone, "failed item", "failed items")))
+			if s.Failed == 0 && b.Status == history.Failed && b.AllListed && b.Ended() == b.Listed { // nothing else is left to do
+				continue
+			}
 		}
 		if s.rewind.ID != "" {
 			rewind, err := r.PreviewRewind(ctx, s.rewind, history.Change{Action: history.Rewind, Undone: undone})
@@ -162,9 +176,6 @@ func (r Retrier) plan(ctx context.Context, in api.Instance, undone history.Undon
 	}
 	if len(p.steps) == 0 && len(p.notes) > 0 {
 		p.refusal = strings.Join(p.notes, " ")
-	}
-	if more {
-		p.notes = append(p.notes, fmt.Sprintf("It has more than %d batches. Repeat the retry for the older ones when these are done.", api.MaxBatches))
 	}
 	return p, nil
 }
@@ -262,6 +273,11 @@ func failedFor(f history.RewindForecast, child history.InstanceID) bool {
 // sentences fit both before and after the retry.
 func (p plan) sentences(undone history.Undone) (all []string) {
 	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+	once := func(text string) {
+		if !slices.Contains(all, text) {
+			all = append(all, text)
+		}
+	}
 	rewinds, raises := false, false
 	for _, s := range p.steps {
 		switch {
@@ -275,7 +291,7 @@ func (p plan) sentences(undone history.Undone) (all []string) {
 		}
 		switch {
 		case s.rewind == s.run.Ref:
-			say("Only the batch is rewound. The run that has started it does not get the new counts.")
+			once("Only the batch is rewound. The run that has started it does not get the new counts.")
 		case s.rewind.ID != "":
 			say("%q has failed because of the batch. It is rewound, and goes on when the batch has ended.", s.rewind.ID)
 		case len(s.wake) > 0:

@@ -1,14 +1,13 @@
 package batchops
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/manage/family"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 )
@@ -22,17 +21,19 @@ const (
 // Wait returns when each item of a retry has had another try, or when a batch cannot go on without a person.
 func (r Reader) Wait(ctx context.Context, hub history.TaskHub, retry api.BatchRetry) (api.RetriedBatches, error) {
 	out := api.RetriedBatches{Batches: []history.BatchStatus{}, Repaired: true}
-	if len(retry.Batches) > api.MaxBatches {
-		return out, fmt.Errorf("%w: a retry of %d batches", api.ErrInvalid, len(retry.Batches))
+	if retry.ID == "" || retry.Time.IsZero() {
+		return api.RetriedBatches{}, fmt.Errorf("%w: the request lacks the instanceId or the time of a retry; send the whole answer of RetryBatch", api.ErrInvalid)
 	}
 	for _, retried := range retry.Batches {
 		b, held, err := r.await(ctx, hub, retried, retry.Time)
 		if err != nil {
 			return out, err
 		}
-		out.Batches = append(out.Batches, b.BatchStatus)
+		if out.Batches = append(out.Batches, b.BatchStatus); held != "" && !slices.Contains(out.HeldUp, held) {
+			out.HeldUp = append(out.HeldUp, held)
+		}
 		switch {
-		case b.Status.Ended() || held || b.Retrying > 0:
+		case b.Status.Ended() || held != "" || b.Retrying > 0:
 			out.Repaired = out.Repaired && b.Status == history.Completed
 		case out.Repaired:
 			failed, err := r.hasFailedItem(ctx, b)
@@ -42,52 +43,90 @@ func (r Reader) Wait(ctx context.Context, hub history.TaskHub, retry api.BatchRe
 			out.Repaired = !failed
 		}
 	}
-	return out, nil
+	left, err := r.leftOut(ctx, hub, retry)
+	for _, b := range left {
+		if b.Failed > 0 || b.Status == history.Failed {
+			out.Batches, out.Repaired = append(out.Batches, b.BatchStatus), false
+		}
+	}
+	return out, err
 }
 
-// await polls, because the items are in many runs. held says that it has given up.
-func (r Reader) await(ctx context.Context, hub history.TaskHub, retried api.RetriedBatch, at time.Time) (b batch, held bool, err error) {
+// leftOut returns the batches from before a retry that it has not touched, unless they have completed.
+func (r Reader) leftOut(ctx context.Context, hub history.TaskHub, retry api.BatchRetry) ([]batch, error) {
+	in, err := r.Trees.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: hub, ID: retry.ID}})
+	if err != nil {
+		return nil, err
+	}
+	found, err := r.find(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	return r.readAll(ctx, slices.DeleteFunc(found, func(b *api.Instance) bool {
+		return isCompleted(b) || b.Created.After(retry.Time) || slices.ContainsFunc(retry.Batches, func(x api.RetriedBatch) bool { return x.ID == b.Ref.ID })
+	}))
+}
+
+// await polls, because the items are in many runs. held says why it has given up.
+func (r Reader) await(ctx context.Context, hub history.TaskHub, retried api.RetriedBatch, at time.Time) (b batch, held string, err error) {
 	// A batch has quiet moments between two steps of a retry, so two looks in a row must agree.
 	for pause, quiet := pollEvery, 0; ; pause = min(2*pause, maxPollEvery) {
 		var top api.Instance
 		if retried.Rewound != "" { // first, because it ends after the batch
 			if top, err = r.Trees.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: hub, ID: retried.Rewound}}); err != nil {
-				return b, false, err
+				return b, "", err
 			}
 		}
 		if b, err = r.read(ctx, api.InstanceRef{Hub: hub, ID: retried.ID}); err != nil {
-			return b, false, err
+			return b, "", err
 		}
 		busy := true
 		switch {
 		case b.Status == history.Failed && retried.Rewound != "" && b.Execution == retried.Execution: // its run has not called it yet
-			if top.Status.Ended() || isHeld(top) {
-				return b, true, nil
+			if top.Status.Ended() {
+				return b, fmt.Sprintf("%q has ended without calling its batch again", top.Ref.ID), nil
+			} else if held = heldBy(top); held != "" {
+				return b, held, nil
 			}
 		case b.Status.Ended():
-			return b, false, nil
-		case isHeld(b.run) || slices.ContainsFunc(b.parts, func(p openPart) bool { return isHeld(p.Instance) }):
-			return b, true, nil
+			return b, "", nil
+		case b.heldBy() != "":
+			return b, b.heldBy(), nil
 		default:
 			if busy, err = r.isRetrying(ctx, b, at); err != nil {
-				return b, false, err
+				return b, "", err
 			}
 		}
 		if quiet++; busy {
 			quiet = 0
 		} else if quiet == 2 {
-			return b, false, nil
+			return b, "", nil
 		}
 		if !chans.Sleep(ctx, pause) {
-			return b, false, ctx.Err()
+			return b, "", ctx.Err()
 		}
 	}
 }
 
-func isHeld(in api.Instance) bool {
-	return in.Status == history.Suspended || slices.ContainsFunc(in.Causes, func(c history.Cause) bool {
-		return c.Kind == history.WaitsForCode && c.NeedsPerson || c.Kind == history.WaitsForDecision && c.State != history.WorkHeld
-	})
+// heldBy says what a run waits for, if that needs a person.
+func heldBy(in api.Instance) string {
+	if in.Status == history.Suspended {
+		return fmt.Sprintf("%q is suspended", in.Ref.ID)
+	}
+	for _, c := range in.Causes {
+		if c.Kind == history.WaitsForCode && c.NeedsPerson || c.Kind == history.WaitsForDecision && c.State != history.WorkHeld {
+			return fmt.Sprintf("%q waits for %s", in.Ref.ID, c)
+		}
+	}
+	return ""
+}
+
+func (b batch) heldBy() string {
+	held := heldBy(b.run)
+	for _, part := range b.parts {
+		held = cmp.Or(held, heldBy(part.Instance))
+	}
+	return held
 }
 
 // isRetrying reports whether an open batch still works on a retry, or is about to end.
@@ -100,11 +139,10 @@ func (r Reader) isRetrying(ctx context.Context, b batch, at time.Time) (bool, er
 		if !part.Created.Before(at) {
 			continue
 		}
-		_, err := r.Trees.Status(ctx, api.StatusRequest{Instance: part.Ref, Run: api.Run(part.Execution)})
-		if family.UnlessGone(err) != nil {
+		rewound, err := r.wasRewound(ctx, part)
+		if err != nil {
 			return false, err
 		}
-		rewound := errors.Is(err, api.ErrReplaced) // it has not begun with this execution
 		if rewound && len(part.items) == 0 {
 			return true, nil
 		}
@@ -125,7 +163,7 @@ func (r Reader) hasFailedItem(ctx context.Context, b batch) (bool, error) {
 	for p := (api.FailedItemsParams{Limit: 1}); ; {
 		page, err := r.FailedItems(ctx, b.run, p)
 		if p.Cursor = page.Cursor; err != nil || len(page.Items) > 0 || p.Cursor == "" {
-			return len(page.Items) > 0, err
+			return len(page.Items) > 0 || page.Gone > 0, err
 		}
 	}
 }

@@ -11,14 +11,13 @@ import (
 	"github.com/reprise-run/reprise/internal/builtin"
 )
 
-// shortHistory is up to how many events it is cheaper to read a history than to ask each partition for children.
-const shortHistory = 1000
+// ErrInBatch: a purge would take a piece out of a batch, which needs it to list or retry its failed items.
+var ErrInBatch = api.Errorf(api.CodeRefused, "a batch is deleted only as a whole")
 
-// Batches returns the batches that a run has started, the newest first. For most runs without one, it asks only their
-// own partition.
+// Batches returns the batches that a run has started, the newest first. For a run without one, it asks nobody.
 func (ts *Trees) Batches(ctx context.Context, in api.Instance) (all []*api.Instance, _ error) {
-	if may, err := ts.mayHaveBatch(ctx, in); !may {
-		return nil, err
+	if !in.HasBatch && !slices.ContainsFunc(in.Causes, IsBatch) {
+		return nil, nil
 	}
 	filter := history.Filter{Parent: in.Ref.ID, Name: builtin.AllBatches, Created: history.Period{From: in.Created.Add(-childClockLag)}}
 	var children []child
@@ -43,23 +42,6 @@ func (ts *Trees) Batches(ctx context.Context, in api.Instance) (all []*api.Insta
 	return slices.DeleteFunc(all, func(b *api.Instance) bool { return !own[b.Ref.ID] }), err
 }
 
-func (ts *Trees) mayHaveBatch(ctx context.Context, in api.Instance) (bool, error) {
-	switch {
-	case in.OnWorker || builtin.IsPart(in.Name):
-		return false, nil
-	case in.HistoryEvents > shortHistory || slices.ContainsFunc(in.Causes, IsBatch):
-		return true, nil
-	}
-	page, err := ts.History(ctx, api.HistoryRequest{Instance: in.Ref, Run: api.Run(in.Execution), Outline: true})
-	if errors.Is(err, api.ErrReplaced) { // it has had other executions
-		return true, nil
-	}
-	return page.NextEpisode != 0 || slices.ContainsFunc(page.Events, func(e history.Event) bool {
-		b, ok := e.Body.(*history.SubOrchestrationInstanceCreated)
-		return ok && builtin.IsBatch(b.Name)
-	}), UnlessGone(err)
-}
-
 // IsBatch reports whether a run waits for a batch.
 func IsBatch(c history.Cause) bool { return c.Kind == history.WaitsForChild && builtin.IsBatch(c.Name) }
 
@@ -72,30 +54,59 @@ func (ts *Trees) InBatch(ctx context.Context, ref api.InstanceRef) (bool, error)
 	return builtin.IsOfBatch(in.Name), UnlessGone(err)
 }
 
-// purgeBatches begins a purge without children. It deletes the batches of the run, and returns how many runs these had.
-// whole says that the run is a batch or a part itself.
-func (ts *Trees) purgeBatches(ctx context.Context, req api.PurgeRequest) (purged int64, whole bool, err error) {
-	if history.ValidateOrchestrationID(req.Instance.ID) != nil {
-		return 0, false, nil
+// PurgedWith returns the run without which a purge does not take an ended one, or "". A part and an item that is not done
+// stay as long as their batch does. A batch stays as long as its run does, unless a person has named it.
+func (ts *Trees) PurgedWith(ctx context.Context, in api.Instance, byFilter bool) (history.InstanceID, error) {
+	if in.Parent == nil || !in.Status.Ended() {
+		return "", nil
 	}
-	in, err := ts.Status(ctx, api.StatusRequest{Instance: req.Instance, Run: req.Run})
-	if err != nil || builtin.IsOfBatch(in.Name) || !purgeable(req, in.Status.Ended(), len(in.ToCheck) > 0) {
-		return 0, builtin.IsOfBatch(in.Name), UnlessGone(err)
+	isItem := builtin.IsPart(in.Parent.Name) && in.Status != history.Completed
+	if !isItem && !builtin.IsPart(in.Name) && (!byFilter || !builtin.IsBatch(in.Name)) {
+		return "", nil
+	}
+	parent, err := ts.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: in.Ref.Hub, ID: in.Parent.Instance}})
+	if err == nil && isItem && parent.Parent != nil {
+		parent, err = ts.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: in.Ref.Hub, ID: parent.Parent.Instance}})
+	} else if err == nil && builtin.IsBatch(in.Name) { // another run may have got the ID
+		var run lineage
+		if run, err = ts.lineageOf(ctx, parent); err == nil && len(run.own([]child{childOf(&in)})) == 0 {
+			return "", nil
+		}
+	}
+	if err != nil {
+		return "", UnlessGone(err)
+	}
+	return parent.Ref.ID, nil
+}
+
+// refuseInBatch returns [ErrInBatch] if a run is only purged with another one.
+func (ts *Trees) refuseInBatch(ctx context.Context, in api.Instance, byFilter bool) error {
+	with, err := ts.PurgedWith(ctx, in, byFilter)
+	if with == "" {
+		return err
+	}
+	return fmt.Errorf("%w: it belongs to %q; purge that instead", ErrInBatch, with)
+}
+
+// purgeBatches deletes the batches of a run before a purge without children, and returns how many runs these had.
+func (ts *Trees) purgeBatches(ctx context.Context, req api.PurgeRequest, in api.Instance) (purged int64, _ error) {
+	if !purgeable(req, in.Status.Ended(), len(in.ToCheck) > 0) {
+		return 0, nil
 	}
 	all, err := ts.Batches(ctx, in)
 	if err != nil {
-		return 0, false, UnlessGone(err)
+		return 0, UnlessGone(err)
 	}
 	for _, b := range all {
 		one := api.PurgeRequest{Instance: b.Ref, SparesChecks: req.SparesChecks, Identity: req.Identity}
 		if one.Identity.ID != "" {
 			one.Identity.ID = string(history.ChildExecution(history.ExecutionID(req.Identity.ID+string(b.Ref.ID)), 0))
 		}
-		n, err := ts.Purge(ctx, one, true)
+		n, err := ts.purgeTree(ctx, one)
 		if UnlessGone(err) != nil && !errors.Is(err, api.ErrNotEnded) && !errors.Is(err, api.ErrStepsToCheck) { // these stay, like other children
-			return purged, false, fmt.Errorf("purge its batch %q: %w", b.Ref.ID, err)
+			return purged, fmt.Errorf("purge its batch %q: %w", b.Ref.ID, err)
 		}
 		purged += n
 	}
-	return purged, false, nil
+	return purged, nil
 }

@@ -17,6 +17,11 @@ var errEnoughPages = errors.New("the tree is too large for a preview")
 
 // PreviewPurge returns the preview of a purge.
 func (ts *Trees) PreviewPurge(ctx context.Context, in api.Instance, children bool, hasArchive bool) (history.Preview, error) {
+	if err := ts.refuseInBatch(ctx, in, false); errors.Is(err, ErrInBatch) {
+		return history.Preview{Refusal: preview.Sentences(err.Error())}, nil
+	} else if err != nil {
+		return history.Preview{}, err
+	}
 	f, err := ts.purgeFacts(ctx, in.Ref, children, hasArchive)
 	if err != nil {
 		return history.Preview{}, err

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/member/route"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // purgedAtOnce is how many instances of a tree are purged at a time.
@@ -19,20 +20,34 @@ const purgedAtOnce = 16
 
 // Purge deletes an instance, and with children those below it. Node.Purge of package cluster has the contract.
 func (ts *Trees) Purge(ctx context.Context, req api.PurgeRequest, children bool) (int64, error) {
-	purge := func(ctx context.Context, req api.PurgeRequest) (int64, error) {
-		return route.Purge.Invoke(ctx, ts.Router, req)
-	}
-	if !children || req.Instance.ID.IsEntity() {
-		below, whole, err := ts.purgeBatches(ctx, req)
-		if err != nil {
-			return below, err
-		}
-		if req.Below += below; !whole {
-			return purge(ctx, req)
+	var in api.Instance
+	var err error
+	if history.ValidateOrchestrationID(req.Instance.ID) == nil {
+		if in, err = ts.Status(ctx, api.StatusRequest{Instance: req.Instance, Run: req.Run}); UnlessGone(err) != nil {
+			return 0, err
 		}
 	}
+	if err := ts.refuseInBatch(ctx, in, req.SparesChecks); err != nil {
+		return 0, err
+	}
+	if children && !req.Instance.ID.IsEntity() || builtin.IsOfBatch(in.Name) {
+		return ts.purgeTree(ctx, req)
+	}
+	below, err := ts.purgeBatches(ctx, req, in)
+	if err != nil {
+		return below, err
+	}
+	req.Below += below
+	return ts.purgeOne(ctx, req)
+}
+
+func (ts *Trees) purgeOne(ctx context.Context, req api.PurgeRequest) (int64, error) {
+	return route.Purge.Invoke(ctx, ts.Router, req)
+}
+
+func (ts *Trees) purgeTree(ctx context.Context, req api.PurgeRequest) (int64, error) {
 	finder := childFinder{trees: ts}
-	t := treePurge{children: finder.purgesOfChildren, orphans: finder.orphans, purge: purge, helpers: make(chan struct{}, purgedAtOnce-1)}
+	t := treePurge{children: finder.purgesOfChildren, orphans: finder.orphans, purge: ts.purgeOne, helpers: make(chan struct{}, purgedAtOnce-1)}
 	purged, err := t.run(ctx, req)
 	if finder.gaps.rootGone && purged > 0 && errors.Is(err, api.ErrNotFound) { // only its descendants were left
 		err = nil

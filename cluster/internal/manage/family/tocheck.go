@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // Bounds of [Trees.ToCheckBelow].
@@ -15,18 +16,19 @@ const (
 )
 
 // ToCheckBelow returns descendants of an ended run that have steps to check. Such runs are few and have an index, so it
-// goes up from them. It is a hint: it leaves out what it cannot read within its bounds.
-func (ts *Trees) ToCheckBelow(ctx context.Context, ref api.InstanceRef) (found []history.InstanceID) {
+// goes up from them. It is a hint: it leaves out what it cannot read within its bounds. inBatch stands for the parts of
+// batches.
+func (ts *Trees) ToCheckBelow(ctx context.Context, ref api.InstanceRef) (found []history.InstanceID, inBatch bool) {
 	ctx, cancel := context.WithTimeout(ctx, toCheckPatience)
 	defer cancel()
 	root, err := ts.Status(ctx, api.StatusRequest{Instance: ref})
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	life := history.Period{From: root.Created.Add(-childClockLag), To: root.Completed.Add(childClockLag)}
 	page, err := ts.List(ctx, ref.Hub, history.Filter{WaitsFor: history.WaitsForCheck.String(), Created: life}, "")
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	inTree := map[history.InstanceID]bool{ref.ID: true}
 	var leadsToRoot func(*history.ParentInstance) bool
@@ -42,9 +44,13 @@ func (ts *Trees) ToCheckBelow(ctx context.Context, ref api.InstanceRef) (found [
 		return inTree[p.Instance]
 	}
 	for _, in := range page.Instances {
-		if in.Ref != ref && leadsToRoot(in.Parent) {
+		switch {
+		case in.Ref == ref || !leadsToRoot(in.Parent):
+		case builtin.IsPart(in.Name):
+			inBatch = true
+		default:
 			found = append(found, in.Ref.ID)
 		}
 	}
-	return found
+	return found, inBatch
 }

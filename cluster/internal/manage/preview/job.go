@@ -18,7 +18,9 @@ type JobFacts struct {
 	// Failures counts the orchestrations to rewind by their failure.
 	Failures map[string]int64
 	// Unread counts the orchestrations to purge that have unread events.
-	Unread     int64
+	Unread int64
+	// InBatch is the part of Skipped that a purge takes only together with a batch or its run.
+	InBatch    int64
 	HasArchive bool // the task hub has an archive
 }
 
@@ -39,8 +41,9 @@ func Job(f JobFacts) []string {
 	s.addIf(f.Change.Recursive, "The number leaves out their children, which are changed even if they do not match.")
 	s.addIf(f.Change.Action == history.Restart && !f.Change.NewIDs, "The new runs replace the old ones, whose histories stay readable as earlier executions.")
 	s.addIf(f.Skipped > 0 && f.Change.Action == history.LetFail, "%d of the %d that fit the filters would be skipped, because they are not parked for a panic.", f.Skipped, f.Matched)
-	s.addIf(f.Skipped > 0 && f.Change.Action == history.Purge,
-		`%d of the %d that fit the filters would stay until you dismiss their steps to check. To list them, filter by what waits for "check".`, f.Skipped, f.Matched)
+	s.addIf(f.InBatch > 0, "%d of the %d that fit the filters are batches, or belong to one. They are deleted only together with the run that has started the batch.", f.InBatch, f.Matched)
+	s.addIf(f.Skipped > f.InBatch && f.Change.Action == history.Purge,
+		`%d of the %d that fit the filters would stay until you dismiss their steps to check. To list them, filter by what waits for "check".`, f.Skipped-f.InBatch, f.Matched)
 	s.addIf(f.Unread > 0, `%d of them have unread events, which a purge deletes with their data. To list them, filter by what waits for "unread".`, f.Unread)
 	s.addIf(f.Change.Action == history.Purge && f.Change.Recursive, "Children that have steps to check stay.")
 	s.addIf(f.Change.Action == history.Purge && f.HasArchive, notArchived)
@@ -84,6 +87,7 @@ func (s *consequences) ofRewinds(f JobFacts) {
 	s.addIf(!partly && f.Changes() < f.Matched, "In all, %d match the filters. The numbers below count among all of them.", f.Matched)
 	s.ofGuard(f.Change.Guard, n.Plan())
 	s.addIf(n.Missing > 0, "%d of them would be skipped, because they have no such step: %s.", n.Missing, history.OutOfReach)
+	s.addIf(n.InBatch > 0, "%d of them would be skipped, because only their batch runs them again.", n.InBatch)
 	s.addIf(n.Stops > 0, "%d of them have not ended, and would be stopped first. Their running steps count as unknown.", n.Stops)
 	s.addIf(n.WithParent > 0, "%d of them would be left to the rewinds of their parents. Check afterwards whether these have reached them.", n.WithParent)
 	s.addIf(n.Uncancels > 0, "%d of them would forget a cancellation, and do the rest of the work.", n.Uncancels)

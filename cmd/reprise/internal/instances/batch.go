@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batches"
 )
 
 // BatchCommand returns "reprise batch".
@@ -65,7 +66,7 @@ func printFailedItem(w *tabwriter.Writer, item api.FailedItem, row int) error {
 		cli.Printf(w, "TIME\tNAME\tINPUT\tERROR\n")
 	}
 	if item.Attempt > 0 {
-		item.Failure = &history.Failure{Message: fmt.Sprintf("attempt %d, after %s", item.Attempt, item.Failure.Text())}
+		item.Failure = &history.Failure{Message: fmt.Sprintf("now at attempt %d; last error: %s", item.Attempt, item.Failure.Text())}
 	}
 	err := cli.Printf(w, "%s", failedSignalRow(history.FailedSignal{Time: item.Time, Operation: item.Name, Input: history.Payload(item.Input), Failure: item.Failure}))
 	if err == nil && row%rowsAtOnce == 0 {
@@ -136,7 +137,9 @@ func showRetry(ctx context.Context, p *cli.Program, c *client.Client, retry api.
 		if err != nil {
 			return fmt.Errorf("the retry has begun, but its outcome is not known: %w", err)
 		}
-		if out.Outcome = &after; !after.Repaired {
+		if out.Outcome = &after; len(after.HeldUp) > 0 {
+			failure = fmt.Errorf("the retry has begun, but is held up: %s; see %s", strings.Join(after.HeldUp, "; "), p.Hint(c, "why", string(retry.ID)))
+		} else if !after.Repaired {
 			failure = fmt.Errorf("not all items have succeeded; see %s", p.Hint(c, "why", string(retry.ID)))
 		}
 	}
@@ -171,17 +174,19 @@ func batchesOf(ctx context.Context, p *cli.Program, c *client.Client, id history
 
 // printBatches adds rows to a status.
 func printBatches(row statusRow, all []history.BatchStatus, hint func(command string) string) {
-	failed := false
+	failed, retriable := false, false
 	for _, b := range all {
 		row("Batch", "%s", batchLine(b))
 		row("", "ID %s", b.ID)
 		if b.LastError != "" {
 			row("", "last error: %s", b.LastError)
 		}
-		failed = failed || b.Failed > 0
+		failed, retriable = failed || b.Failed > 0, retriable || b.Failed > 0 && batches.Retriable(b)
 	}
 	if failed {
 		row("Failed items", "list them: %s", hint("batch failed"))
+	}
+	if retriable {
 		row("", "run them again: %s", hint("batch retry"))
 	}
 }

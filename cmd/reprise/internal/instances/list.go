@@ -19,7 +19,6 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/bulkview"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/reason"
@@ -83,15 +82,12 @@ If there are more, --cursor shows the next ones; keep the filters the same.`,
 			if payloads {
 				options = append(options, client.WithPayloads())
 			}
-			page, parts, err := readWithoutParts(ctx, c, filter, limit, options)
+			page, err := readPage(ctx, c, filter, limit, options)
 			if err != nil {
 				return err
 			}
 			if page.Incomplete {
 				p.Note("%v", client.ErrIncomplete)
-			}
-			if parts && !watch {
-				p.Note("the parts of batches are left out; --name '%s' lists them", builtin.AllParts)
 			}
 			if t.Output == "json" {
 				return printListJSON(out, page, watch)
@@ -113,24 +109,6 @@ If there are more, --cursor shows the next ones; keep the filters the same.`,
 		return read(p.Stdout)
 	})
 	return cmd
-}
-
-// readWithoutParts is readPage without the parts of batches, unless the filter may ask for them. A batch can have thousands.
-func readWithoutParts(ctx context.Context, c *client.Client, f client.Filter, limit int, options []client.ListOption) (all client.Page, parts bool, _ error) {
-	for {
-		page, err := readPage(ctx, c, f, limit-len(all.Instances), options)
-		for _, in := range page.Instances {
-			if builtin.IsPart(in.Name) && f.Name == "" && f.Parent == "" && f.IDPrefix == "" && f.WaitsFor == "" {
-				parts = true
-			} else {
-				all.Instances = append(all.Instances, in)
-			}
-		}
-		if all.Cursor, all.Incomplete = page.Cursor, all.Incomplete || page.Incomplete; err != nil || all.Cursor == "" || len(all.Instances) >= limit {
-			return all, parts, err
-		}
-		options = append(options, client.WithCursor(all.Cursor))
-	}
 }
 
 // readPage reads up to limit instances, perhaps from several pages.
