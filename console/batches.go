@@ -18,7 +18,8 @@ const retryBatchAction = "retry-batch"
 type batchesPane struct {
 	api.Batches
 	Items api.FailedItems
-	// Failed and Retrying count the items of all batches. ShowsRetrying says which of them Items has.
+	// Failed and Retrying count the items of all batches. Failed has those that are set aside, too.
+	// ShowsRetrying says which of them Items has.
 	Failed, Retrying int64
 	ShowsRetrying    bool
 	MayRetry         bool
@@ -40,7 +41,7 @@ func loadBatches(ctx context.Context, v *visit) *batchesPane {
 		return nil
 	}
 	for _, b := range p.Batches.Batches {
-		p.Failed, p.Retrying = p.Failed+b.Failed, p.Retrying+b.Retrying
+		p.Failed, p.Retrying = p.Failed+b.Failed+b.SetAside, p.Retrying+b.Retrying
 	}
 	p.MayRetry = slices.ContainsFunc(p.Batches.Batches, batches.Retriable)
 	if p.ShowsRetrying = p.Retrying > 0 && (p.Failed == 0 || v.Get("items") == "retrying"); p.Failed+p.Retrying > 0 {

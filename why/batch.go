@@ -27,10 +27,10 @@ func (a *Answer) noteBatches(to advisor, f Facts) {
 		if b.Stopped && (!b.AllListed || b.Ended() < b.Listed) {
 			a.Sentences = append(a.Sentences, stoppedText(b))
 		}
-		if !b.Stopped && b.Running == 0 && b.Retrying > 0 && b.Ended()+b.Retrying < b.Listed {
+		if !b.Stopped && b.Running == 0 && b.Retrying > 0 && b.Ended()+b.Retrying+b.SetAside < b.Listed {
 			a.Sentences = append(a.Sentences, "The items that are being retried take up its whole limit, so no other item starts.")
 		}
-		failed, retrying = failed || b.Failed > 0, retrying || b.Retrying > 0
+		failed, retrying = failed || b.Failed+b.SetAside > 0, retrying || b.Retrying > 0
 		repairable = repairable || batches.Retriable(b)
 	}
 	var first []Advice

@@ -187,7 +187,7 @@ func (r Retrier) stepFor(ctx context.Context, b batch) (s step, err error) {
 	case err != nil:
 		return s, err
 	case top != b.run.Ref || b.Status == history.Failed:
-		s.rewind = top
+		s.rewind, s.Failed = top, s.Failed+s.SetAside
 		return s, nil
 	case b.Status.Ended():
 		return s, nil
@@ -204,13 +204,13 @@ func (r Retrier) stepFor(ctx context.Context, b batch) (s step, err error) {
 		for _, item := range part.items {
 			wake(item.owner, item.failing)
 		}
-		failed, err := r.itemsOf(ctx, part.Ref, false)
+		failed, err := r.itemsOf(ctx, part.Instance, false)
 		if s.later += int64(len(failed)); family.UnlessGone(err) != nil {
 			return s, fmt.Errorf("read the part %q: %w", part.Ref.ID, err)
 		}
 	}
 	s.raise, err = r.hasFailedPart(ctx, b.run.Ref, time.Time{})
-	s.raise, s.Failed = s.raise || b.Stopped && b.Failed == 0, max(s.Failed-s.later, 0) // without a failed item, the listing has stopped it
+	s.raise, s.Failed = s.raise || b.Stopped && b.Failed == 0, max(s.Failed+s.SetAside-s.later, 0) // without a failed item, the listing has stopped it
 	return s, err
 }
 

@@ -45,7 +45,7 @@ func (r Reader) Wait(ctx context.Context, hub history.TaskHub, retry api.BatchRe
 	}
 	left, err := r.leftOut(ctx, hub, retry)
 	for _, b := range left {
-		if b.Failed > 0 || b.Status == history.Failed {
+		if b.Failed+b.SetAside > 0 || b.Status == history.Failed {
 			out.Batches, out.Repaired = append(out.Batches, b.BatchStatus), false
 		}
 	}

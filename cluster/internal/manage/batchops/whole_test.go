@@ -164,6 +164,34 @@ func TestAllOpenPartsAreSeen(t *testing.T) {
 	})
 }
 
+func TestItemsInTheirFirstAttemptsHaveNotFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{items: 16, broken: failing(errDown, 0, 1, 2, 3, 4, 5, 6)}
+		w.broken[7] = errBroken
+		w.start(t, importAll, job{Tolerate: 1, Endless: true})
+		time.Sleep(time.Minute)
+		page, err := client.Do(t.Context(), w.c, api.ListFailedItems, api.FailedItemsParams{ID: "run", Retrying: true})
+		if b := w.batch(); err != nil || b.Retrying != 7 || b.Failed != 1 || len(page.Items) != 7 || page.Items[0].Attempt != 2 {
+			t.Fatalf("the batch is %+v, and being retried are %+v, %v", b, page, err)
+		}
+		w.hasFailed(7)
+	})
+}
+
+func TestRetryOfItemsThatAreSetAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := (&world{items: 6000, broken: failing(errDown, 1)}).start(t, importAll, job{})
+		time.Sleep(25 * time.Second) // its part has ended, but not the list
+		page, err := client.Do(t.Context(), w.c, api.ListFailedItems, api.FailedItemsParams{ID: "run"})
+		if err != nil || len(page.Items) != 1 || string(page.Items[0].Input) != "1" {
+			t.Fatalf("the page is %+v, %v", page, err)
+		}
+		w.why("1 set aside", "reprise batch retry run")
+		w.repair()
+		w.retry("run", "", "runs 1 failed item again", true)
+	})
+}
+
 func TestAllBatchesOfARunAreCovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const batches = api.MaxBatches + 2
