@@ -87,7 +87,7 @@ func ReadChildren(r Reader, a Address, fn func(taskID int32, c Child) bool) erro
 func startChild(s Store, a Address, r *Record, e history.Event, episode int64, fx *Effects) error {
 	taskID, b := e.ID, e.Body.(*history.SubOrchestrationInstanceCreated)
 	child := Child{Instance: b.Instance, Execution: childExecution(a, r, taskID, b.Instance), Name: b.Name, Since: fx.since}
-	r.noteBatch(child)
+	noteBatch(r, child)
 	if b.Detached {
 		sendStart(a, r, taskID, child, b, history.Note{}, fx)
 		return nil

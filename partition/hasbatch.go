@@ -6,12 +6,12 @@ import (
 )
 
 // noteBatch sets [Record].HasBatch if a child is a batch. A child has a time only from the format level of that field on.
-func (r *Record) noteBatch(c Child) {
+func noteBatch(r *Record, c Child) {
 	r.HasBatch = r.HasBatch || builtin.IsBatch(c.Name) && !c.Since.IsZero()
 }
 
-// noteEarlyBatch is [Record.noteBatch] for the end of a batch that was started before the format level, and has waited for it.
-func (r *Record) noteEarlyBatch(s Reader, a Address, t Turn) error {
+// noteEarlyBatch is [noteBatch] for the end of a batch that was started before the format level, and has waited for it.
+func noteEarlyBatch(s Reader, a Address, r *Record, t Turn) error {
 	if r.compact || r.HasBatch || r.Children == 0 || t.beginOfWaits().IsZero() {
 		return nil
 	}

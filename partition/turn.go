@@ -138,7 +138,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	if err := r.noteChecks(s, a, t); err != nil {
 		return Effects{}, err
 	}
-	if err := r.noteEarlyBatch(s, a, t); err != nil {
+	if err := noteEarlyBatch(s, a, r, t); err != nil {
 		return Effects{}, err
 	}
 	r.noteQuiet(&t)
