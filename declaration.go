@@ -32,7 +32,8 @@ type Place struct {
 // its order meanwhile, and it fails if the queue refuses it then.
 //
 // fn must depend only on the input. [Bind] also declares the queue; see [DeclareQueue]. You can add, change or remove
-// the declaration while instances are open. A run that has begun keeps its place, also when it continues as new.
+// the declaration while instances are open. It applies to a run that has begun when that continues as new, and when it
+// is rewound without a place in the queue.
 func (d Orchestrator[In, Out]) InQueue(q Queue, fn func(In) Place) Orchestrator[In, Out] {
 	d.plain.declares = d.plain.declares.inQueue(q, ofAnyInput(fn))
 	return d
@@ -81,21 +82,15 @@ func (d *declaration) withTags(tags func(any) map[string]string) *declaration {
 
 // apply returns a start with what is declared for its input. The caller must have named no queue and no priority.
 func (d *declaration) apply(in any, s internalapi.Start) (internalapi.Start, error) {
-	if d == nil {
-		return s, nil
+	if err := d.check(s); err != nil || d == nil {
+		return s, err
 	}
 	if d.queue != nil {
-		if s.Queue != nil || s.Priority != 0 {
-			return s, d.errOwnQueue()
-		}
 		var p Place
 		if d.place != nil {
 			p = d.place(in)
 		}
 		s.Queue = &history.QueueEntry{Queue: d.queue.name, Key: p.Key, Priority: p.Priority, Limits: new(d.queue.limits)}
-		if err := d.queue.Err(); err != nil {
-			return s, err
-		}
 		if err := s.Queue.Validate(); err != nil {
 			return s, fmt.Errorf("the input gives an invalid place in queue %q: %w", d.queue.name, err)
 		}
@@ -126,11 +121,36 @@ func (d *declaration) errOwnQueue() error {
 }
 
 // startOptions applies the options of a start by an orchestration or an entity, and what the orchestrator declares.
+//
+// If the input gives no valid place or tags, the run is started without them, and its first turn fails or parks it. The
+// starter must decide the same as before the declaration was added.
 func (d orchestrator) startOptions(from Sender, in any, opts []ChildOption) childOptions {
 	options := applyChild(from, opts)
-	s, err := d.declares.apply(in, internalapi.Start{Queue: options.queue, Priority: options.priority, Tags: options.tags})
-	options.queue, options.tags, options.err = s.Queue, s.Tags, errors.Join(err, options.err)
+	s := internalapi.Start{Queue: options.queue, Priority: options.priority, Tags: options.tags}
+	if err := d.declares.check(s); err != nil {
+		options.err = errors.Join(err, options.err)
+	} else if s, ok := d.declares.tryApply(in, s); ok {
+		options.queue, options.tags = s.Queue, s.Tags
+	}
 	return options
+}
+
+// tryApply is apply, but an error or a panic only makes it return false.
+func (d *declaration) tryApply(in any, s internalapi.Start) (_ internalapi.Start, ok bool) {
+	defer func() { _ = recover() }()
+	s, err := d.apply(in, s)
+	return s, err == nil
+}
+
+// check returns what is wrong with a start, whatever its input.
+func (d *declaration) check(s internalapi.Start) error {
+	switch {
+	case d == nil || d.queue == nil:
+		return nil
+	case s.Queue != nil || s.Priority != 0:
+		return d.errOwnQueue()
+	}
+	return d.queue.Err()
 }
 
 // binding names the function that runs an instance.
@@ -179,4 +199,27 @@ func (r *Registry) setupOf(name, version string) *internalapi.Setup {
 		return r.setups[b]
 	}
 	return nil
+}
+
+// declaredQueues returns [history.Inputs].Queues. Call it with mu held.
+func (r *Registry) declaredQueues() map[string]string {
+	if len(r.setups) == 0 {
+		return nil
+	}
+	all := map[string]string{}
+	for b, setup := range r.setups {
+		if b.version != "" {
+			all[b.name+"@"+b.version] = setup.Queue
+		}
+		version := ""
+		for _, v := range r.versions[b.name] {
+			if v.isDefault {
+				version = v.version
+			}
+		}
+		if unversioned, _ := r.find(b.name, version); unversioned == b {
+			all[b.name] = setup.Queue
+		}
+	}
+	return all
 }

@@ -17,7 +17,7 @@ func (r *Registry) Inputs() history.Inputs {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return history.Inputs{
-		Activities: fields.Bounded(r.inputs.Activities), Orchestrators: fields.Bounded(r.inputs.Orchestrators),
+		Activities: fields.Bounded(r.inputs.Activities), Orchestrators: fields.Bounded(r.inputs.Orchestrators), Queues: r.declaredQueues(),
 		Messages: declaredMessages.Describe(!isCustom(r.codec)), Checked: true, Encrypts: envelope.Encrypts(r.codec),
 	}
 }

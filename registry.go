@@ -206,6 +206,13 @@ func (r *Registry) Runnable() []string {
 	return slices.Compact(names)
 }
 
+// Runs reports whether a name is among those of [Registry.Runnable].
+func (r *Registry) Runs(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.orchestrators[name] != nil || len(r.versions[name]) > 0 || r.builtIn[name] != nil
+}
+
 // Activities returns the names of bound activities, sorted.
 func (r *Registry) Activities() []string {
 	r.mu.Lock()

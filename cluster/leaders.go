@@ -28,6 +28,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		TraceFunctions: n.hosts.Dispatcher.Functions.TraceFunctions,
 		AskToEnd:       n.hosts.Dispatcher.AskToEnd,
 		Keeper:         n.hosts.GoCode.Keeper,
+		DeclaredQueue:  n.hosts.GoIndex.DeclaredQueue,
 		NeedsCaller:    n.hosts.Calls.NeedsCaller,
 		RunsInGo:       n.hosts.Dispatcher.RunsInGo,
 		TurnRunsOn:     n.hosts.Dispatcher.Functions.TurnRunsOn,

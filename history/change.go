@@ -137,7 +137,8 @@ func validateFork(g *Guard) error {
 
 // Fitting returns the filter with only those statuses that the change can change. It fails if none is left,
 // or if the change is not valid. A rewind takes only failed orchestrations, unless it has a point or the filter has
-// statuses. With a filter for [WaitsForDecision], it decides for running ones. A tag alone selects no children.
+// statuses. With a filter for [WaitsForDecision], it decides for running ones. A tag alone selects no children,
+// except for a purge.
 func (c Change) Fitting(f Filter) (Filter, error) {
 	if err := c.Validate(); err != nil {
 		return f, err
@@ -155,7 +156,7 @@ func (c Change) Fitting(f Filter) (Filter, error) {
 	if (c.Action == Restart || c.Action == Fork) && f.Parent == "" { // a parent repeats its children
 		f.TopLevel = true
 	}
-	if f.SelectsByTagOnly() { // children inherit tags, but only their parent knows what they expect
+	if f.SelectsByTagOnly() && c.Action != Purge { // children inherit tags, but only their parent knows what they expect
 		f.TopLevel = true
 	}
 	if c.NewIDs { // the old orchestration stays as it is

@@ -59,3 +59,11 @@ func TestRewindOfRunsThatNeedADecision(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAPurgeSelectsChildrenByATag(t *testing.T) {
+	for action, topLevel := range map[Action]bool{Purge: false, Cancel: true, Terminate: true, Rewind: true} {
+		if f, err := (Change{Action: action}).Fitting(Filter{Tags: map[string]string{"customer": "42"}}); err != nil || f.TopLevel != topLevel {
+			t.Errorf("%s selects only the top level: %t, %v", action, f.TopLevel, err)
+		}
+	}
+}

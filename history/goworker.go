@@ -50,6 +50,9 @@ type Inputs struct {
 	Activities map[string]string `msgpack:",omitempty" json:",omitempty"`
 	// Orchestrators has a version under "name@version".
 	Orchestrators map[string]string `msgpack:",omitempty" json:",omitempty"`
+	// Queues has the orchestrators that declare a queue or tags, named in the same way, with the queue or "". A name
+	// without a version stands for the code that a start without one gets.
+	Queues map[string]string `msgpack:",omitempty" json:",omitempty"`
 	// Messages has the fields of the events and updates that the process declares.
 	Messages map[string]string `msgpack:",omitempty" json:",omitempty"`
 	// Checked is set if the code refuses an input of which it would drop a field.

@@ -59,6 +59,8 @@ type (
 		Prepared int64
 		// Frees is set in a grant if the queue has [QueueLimits].FreeWhileWaiting.
 		Frees bool
+		// Orchestrator is the [QueueGroup] of the run, in an ask or a booking. It is 0 below [SetupLevel].
+		Orchestrator uint64
 	}
 )
 
@@ -154,7 +156,7 @@ func (b *QueueMessage) fields(c *pack.Codec) {
 	if !c.Next() {
 		return
 	}
-	c.Array(pack.Count(8, b.Entry.Priority != 0, b.Frees), 8, 9, 10)
+	c.Array(pack.Count(8, b.Entry.Priority != 0, b.Frees, b.Orchestrator != 0), 8, 9, 10, 11)
 	c.Bool(&b.Ordered)
 	pack.Text(c, &b.For)
 	pack.Number(c, &b.Age)
@@ -165,6 +167,7 @@ func (b *QueueMessage) fields(c *pack.Codec) {
 	pack.Number(c, &b.Prepared)
 	pack.Number(c, &b.Entry.Priority)
 	c.Bool(&b.Frees)
+	pack.Number(c, &b.Orchestrator)
 }
 
 func (*PlaceReleased) describe(*line)    {}

@@ -28,7 +28,7 @@ func (in *foundRows) checkPlace(events []history.Event, inbox []*InboxMessage) {
 	if p.Idle && (want != PlaceHeld || p.away == p.IsWaking() || !onlyWaits(rec)) {
 		in.bad("it is idle, but has work, or has given its place up in another way")
 	}
-	if p.LacksKey() && (rec.Status != history.Pending || !NeedsSetup(rec)) {
+	if p.LacksKey() && !rec.NeedsCheck() && (rec.Status != history.Pending || !isBeforeFirstTurn(rec)) {
 		in.bad("it has had a turn, and lacks its key")
 	}
 	if rec.Status.Ended() || rec.StartArmed || p.IsIdle() || p.LacksKey() && p.State == PlaceNone {

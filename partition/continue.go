@@ -37,8 +37,10 @@ func applyContinued(s Store, a Address, r *Record, t Turn, end *history.Executio
 	if r.Worker != nil {
 		t.Episode.CustomStatus = nil // as the Durable Task protocol wants it
 	}
-	if err := setCustomStatus(s, a, r, t.Episode.CustomStatus); err != nil {
-		return fx, err
+	if !t.OnlySetup {
+		if err := setCustomStatus(s, a, r, t.Episode.CustomStatus); err != nil {
+			return fx, err
+		}
 	}
 	setTags(s, a, r, t.Episode.Tags)
 	err = continueAsNew(s, a, r, t, end, &fx)
@@ -57,7 +59,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	}
 	started, status := fx.Continued[0].Event.Body.(*history.ExecutionStarted), history.Running
 	if t.OnlySetup {
-		started.ScheduledStart, status = r.ScheduledStart, history.Pending
+		started.ScheduledStart, status = r.ScheduledStart, r.Status
 	}
 	notePendingStrays(a, r, t)
 	hasFormer, err := keepFormerChildren(s, a, r, t)
@@ -95,8 +97,8 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.Streams, next.strays, next.BelowSaga, next.Earlier = r.Streams, r.strays, r.BelowSaga, earlier
 	next.repeated, next.rewoundUpdates = r.repeated, r.rewoundUpdates
 	next.Writer, next.Releases.Last, next.Releases.Others = r.Writer, r.Releases.Last, r.Releases.Others
-	next.EndingChildren = hasFormer
 	next.Ancestors, next.FirstCreated, next.ForkOf, next.HasBatch = r.Ancestors, r.FirstCreated, r.ForkOf, r.HasBatch
+	next.EndingChildren, next.isSetUp = hasFormer, t.OnlySetup && status != history.Pending
 	next.Chosen, next.Input, next.ParentRun = r.Chosen, r.Input, r.ParentRun
 	next.inherited, next.moreInherited = r.inherited, r.moreInherited
 	next.FollowsUnclear, next.FollowsEdition = r.FollowsUnclear, t.Episode.Worker != nil && r.editionWith(t.Episode.Decided) > 0

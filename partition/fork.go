@@ -22,6 +22,9 @@ type Fork struct {
 	// Release and Home say who has made the inputs of the original. See [Record.StaysWithRelease].
 	Release uint64
 	Home    string
+	// Declared is as in [RewindOptions].
+	Declared string
+
 	size    historySize
 	past    *rewind.Past
 	started *history.ExecutionStarted
@@ -172,7 +175,7 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	if r.StaysWithRelease() {
 		r.Writer, r.Home = f.Release, f.Home
 	}
-	w := rewinding{Store: s, a: a, r: r, Plan: &rewind.Plan{Past: f.past, Way: rewind.Way{Cut: r.Episodes}}, now: now, pause: f.pause(now), forked: true}
+	w := rewinding{Store: s, a: a, r: r, Plan: &rewind.Plan{Past: f.past, Way: rewind.Way{Cut: r.Episodes}}, now: now, pause: f.pause(now), forked: true, declaredQueue: f.Declared}
 	if err := w.resume(&fx); err != nil {
 		return fx, err
 	}

@@ -111,7 +111,7 @@ func SaveRecord(s Store, a Address, r *Record) error {
 // setReady puts the instance into the ready list if its next turn can run, and otherwise
 // takes it out.
 func setReady(s Store, a Address, r *Record) {
-	ready := r.Stored > 0 && !r.IsHeld() && !r.StartArmed
+	ready := r.Stored > 0 && MayRunCode(r) && !r.StartArmed
 	switch {
 	case ready == r.Ready:
 	case ready:

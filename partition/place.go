@@ -67,11 +67,15 @@ type Place struct {
 	Frees bool
 	// Idle is set from when the run gives its place up because it only waits, until it has one again; see idleplace.go.
 	Idle bool
+	// Unchecked is set while the run waits for a place that may not be the declared one; see placecheck.go.
+	Unchecked bool
 }
 
 func placeFields(c *pack.Codec, v **Place) {
 	n := 11
-	if p := *v; p != nil && (p.Entry.Priority != 0 || p.Frees || p.Idle) {
+	if p := *v; p != nil && p.Unchecked {
+		n = 18
+	} else if p != nil && (p.Entry.Priority != 0 || p.Frees || p.Idle) {
 		n = 17
 	} else if p != nil && (p.Age != 0 || p.away || p.Displaced) {
 		n = 14
@@ -95,7 +99,8 @@ func placeFields(c *pack.Codec, v **Place) {
 		pack.Number(c, &p.Entry.Priority)
 		c.Bool(&p.Frees)
 		c.Bool(&p.Idle)
-	}, 11, 14, 17)
+		c.Bool(&p.Unchecked)
+	}, 11, 14, 17, 18)
 }
 
 func (p *Place) describe(l *line) {
@@ -183,6 +188,7 @@ func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 		}
 		return new(MessageToQueue(Address{Hub: m.Hub, ID: m.From}, &history.QueueMessage{
 			Op: history.QueueBook, Entry: *started.Queue, Ticket: history.Ticket{Run: started.ExecutionID}, For: m.To, Tentative: true, Age: age,
+			Orchestrator: history.QueueGroup(started.Name),
 		}, now)), nil
 	}
 	note, err := m.Event.Note()
@@ -194,7 +200,7 @@ func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 	again := rewinds || rows.IsAgain(m) || note.QueueAge != 0
 	return new(MessageToQueue(Address{Hub: m.Hub, ID: m.From}, &history.QueueMessage{
 		Op: history.QueueAsk, Entry: *started.Queue, Ticket: history.Ticket{Run: started.ExecutionID}, For: m.To,
-		MayRefuse: !rewinds, Tentative: true, Age: note.QueueAge, Again: again, OldLimits: again,
+		MayRefuse: !rewinds, Tentative: true, Age: note.QueueAge, Again: again, OldLimits: again, Orchestrator: history.QueueGroup(started.Name),
 	}, now)), nil
 }
 
@@ -227,7 +233,7 @@ func ask(a Address, r *Record, state PlaceState, now time.Time, fx *Effects) *hi
 	p := r.Place
 	p.Ticket.Number++
 	p.State, p.Since, p.away = state, now, false
-	m := &history.QueueMessage{Op: history.QueueAsk, Entry: p.Entry, Ticket: p.Ticket, OldLimits: true, Age: p.Age}
+	m := &history.QueueMessage{Op: history.QueueAsk, Entry: p.Entry, Ticket: p.Ticket, OldLimits: true, Age: p.Age, Orchestrator: history.QueueGroup(r.Name)}
 	fx.Sent = append(fx.Sent, MessageToQueue(a, m, now))
 	return m
 }
@@ -304,7 +310,7 @@ func carryPlace(a Address, r *Record, fx *Effects) {
 // askAgain asks for the place that the code has where it runs on after a rewind or a fork. If it has given its place
 // up there, it asks by itself.
 func (w *rewinding) askAgain(fx *Effects) {
-	if w.r.Place == nil {
+	if w.awaitCheck() || w.r.Place == nil {
 		return
 	}
 	w.r.Place.Displaced = false
@@ -375,7 +381,7 @@ func validatePlace(r *Record, decided []history.Event) error {
 
 // withQueueKey returns the options of an activity with the key of the run's queue as the default for fairness.
 func withQueueKey(r *Record, o *history.TaskOptions) *history.TaskOptions {
-	if r.Place == nil || r.Place.Entry.Key == "" || o != nil && o.FairnessKey != "" {
+	if r.Place.KnownQueue() == nil || r.Place.Entry.Key == "" || o != nil && o.FairnessKey != "" {
 		return o
 	}
 	var keyed history.TaskOptions
@@ -415,7 +421,8 @@ func BookPlace(a Address, r *Record, now time.Time) []OutboxMessage {
 	}
 	p.Ticket.Number++
 	p.away = true
-	return []OutboxMessage{MessageToQueue(a, &history.QueueMessage{Op: history.QueueBook, Entry: *p.Queue(), Ticket: p.Ticket, Age: r.scheduledAge()}, now)}
+	return []OutboxMessage{MessageToQueue(a, &history.QueueMessage{Op: history.QueueBook, Entry: *p.Queue(), Ticket: p.Ticket, Age: r.scheduledAge(),
+		Orchestrator: history.QueueGroup(r.Name)}, now)}
 }
 
 // scheduledAge returns the start time as an age, or 0 if there is none that fits.

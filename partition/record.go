@@ -264,6 +264,7 @@ func (r *Record) String() string {
 	l.flag("let-fail", r.LetFail)
 	l.flag("adopted-in-first", r.AdoptedInFirst)
 	l.flag("has-batch", r.HasBatch)
+	l.flag("set-up", r.isSetUp)
 	l.flag("was-unclear", r.WasUnclear)
 	l.flag("follows-unclear", r.FollowsUnclear)
 	l.flag("ready", r.Ready)

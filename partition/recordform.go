@@ -241,4 +241,6 @@ func (r *Record) fields(c *pack.Codec) {
 	c.NeededIf(r.compact)
 	c.Bool(&r.HasBatch)
 	c.NeededIf(r.HasBatch)
+	c.Bool(&r.isSetUp)
+	c.NeededIf(r.isSetUp)
 }

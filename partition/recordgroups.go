@@ -159,6 +159,8 @@ type Lineage struct {
 	Earlier []Earlier
 	// AdoptedInFirst keeps [Record.InFirstExecution] true after [Adopt] has replaced FirstExecution.
 	AdoptedInFirst bool
+	// isSetUp is set if a turn has set this execution up after the code had continued as new; see [NeedsSetup].
+	isSetUp bool
 	// Generation tells the executions with this ID apart; see generations.go.
 	Generation int64
 	// Chosen is set if somebody has chosen the ID. Input then stands for the input of a client's start, and ParentRun is

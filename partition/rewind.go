@@ -43,6 +43,8 @@ type RewindOptions struct {
 	Point string
 	// Followed is that of its own [history.ChildPoint].
 	Followed bool
+	// Declared is the queue that its orchestrator declares, or "".
+	Declared string
 	// Search asks a forecast for all children.
 	Search bool
 	// WithParent is set if its parent wants the instance again. It then forgets a cancellation.
@@ -80,7 +82,7 @@ func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx E
 			return fx, err
 		}
 	}
-	r.Undone, w.asked = o.Undone, o.Asked
+	r.Undone, w.asked, w.declaredQueue = o.Undone, o.Asked, o.Declared
 	if f := failureForParent(a, w.Past.End); r.Parent != nil && f != nil && f.OutcomeUnclear() && w.Past.ActedSince(0) {
 		r.WasUnclear = true // its parent may want it for an earlier try, which has failed clearly
 	}
@@ -155,7 +157,8 @@ type rewinding struct {
 	progress leftProgress
 	refusals refusals
 	lostItems
-	asked *history.ExecutionStarted // see [RewindOptions]
+	asked         *history.ExecutionStarted // see [RewindOptions]
+	declaredQueue string                    // likewise
 }
 
 // shorten deletes the end of the history, and makes the record that of a running instance.

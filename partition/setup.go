@@ -19,14 +19,26 @@ import (
 // NeedsVersion reports whether the next turn may give the instance a default version: it has none, and has not begun,
 // or was rewound to its start and has done nothing.
 func NeedsVersion(r *Record) bool {
-	return r.Version == "" && (NeedsSetup(r) || r.Episodes == 0 && r.Status == history.Pending)
+	return r.Version == "" && (isBeforeFirstTurn(r) || r.Episodes == 0 && r.Status == history.Pending)
 }
 
-// NeedsSetup reports whether the next turn may give the instance a queue and tags. That is so only in its first
-// execution, so it happens once even if the code computes other ones each time.
-func NeedsSetup(r *Record) bool {
+// NeedsSetup reports whether the next turn may give the instance a queue and tags. The execution that such a turn
+// begins is not set up again, even if the code computes other ones each time.
+func NeedsSetup(r *Record, level int) bool {
+	return isBeforeFirstTurn(r) || level >= history.SetupLevel && continuedByCode(r)
+}
+
+func isBeforeFirstTurn(r *Record) bool {
 	return r.Episodes == 0 && r.InFirstExecution() && (r.Status == history.Pending || !r.MayRepeat())
 }
+
+// continuedByCode reports whether the orchestrator has continued as new, and has had no turn since.
+func continuedByCode(r *Record) bool {
+	return r.JustContinued() && !r.InFirstExecution() && r.Status != history.Pending && !r.isSetUp
+}
+
+// OnlySetsUp returns [Turn].OnlySetup for an episode that sets a run up.
+func OnlySetsUp(r *Record) bool { return r.Status == history.Pending || continuedByCode(r) }
 
 // LacksKey reports whether the run waits for a worker to compute its key.
 func (p *Place) LacksKey() bool { return p != nil && p.Entry.LacksKey() }
@@ -53,6 +65,9 @@ func ChangePlace(s Store, a Address, r *Record, to *history.QueueEntry, lastTick
 	old := cmp.Or(r.Place, &Place{Ticket: history.Ticket{Run: r.StartedAs()}})
 	r.Place = old
 	age := r.QueueAge()
+	if continuedByCode(r) { // it has a new input, so it counts as a new start
+		age = 0
+	}
 	release = giveUpTicket(s, a, r, now)
 	if r.Place = nil; to != nil {
 		r.Place = &Place{Entry: *to, Ticket: history.Ticket{Run: old.Ticket.Run, Number: max(lastTicket, old.Ticket.Number)}, Age: age}
@@ -63,7 +78,7 @@ func ChangePlace(s Store, a Address, r *Record, to *history.QueueEntry, lastTick
 // askForNewPlace makes the ask that follows [ChangePlace].
 func askForNewPlace(s Store, a Address, r *Record, fx *Effects) {
 	m, pending := ask(a, r, PlaceAsked, r.Updated, fx), r.Status == history.Pending
-	if m.OldLimits, m.MayRefuse, m.Again = false, pending, !pending; pending {
+	if m.OldLimits, m.MayRefuse, m.Again = false, pending, !pending && !r.isSetUp; pending {
 		armDeadline(s, a, r, fx)
 	}
 }
@@ -81,7 +96,7 @@ func giveUpTicket(s Store, a Address, r *Record, now time.Time) []OutboxMessage 
 // StepAside lets later starts pass a run whose key cannot be computed for a reason of its own. The run keeps its age.
 // One that waits for its start time holds nobody back yet. The caller writes the record, and sends the messages.
 func StepAside(s Store, a Address, r *Record, now time.Time) []OutboxMessage {
-	if !r.Place.LacksKey() || r.Place.State == PlaceNone {
+	if !r.Place.LacksKey() || r.Place.State == PlaceNone || r.Status != history.Pending {
 		return nil
 	}
 	return giveUpTicket(s, a, r, now)
@@ -97,7 +112,7 @@ func (p Parked) HoldsOnlyThisRun() bool {
 // Enroll gives a run a ticket with the unknown key if it was started before the partition knew of its queue. Its age is
 // the time of that start. The caller writes the record, and sends the messages. There are none if the run needs no ticket.
 func Enroll(s Store, a Address, r *Record, queue string, lastTicket uint64, now time.Time) []OutboxMessage {
-	if r.Status != history.Pending || r.Place != nil || !NeedsSetup(r) || r.IsSuspended() || r.Parked.HoldsOnlyThisRun() {
+	if r.Status != history.Pending || r.Place != nil || !isBeforeFirstTurn(r) || r.IsSuspended() || r.Parked.HoldsOnlyThisRun() {
 		return nil
 	}
 	r.Place = &Place{Entry: history.QueueEntry{Queue: queue, Key: history.UnknownKey}, Ticket: history.Ticket{Run: r.StartedAs(), Number: lastTicket}}

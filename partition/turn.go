@@ -41,7 +41,7 @@ type Turn struct {
 	NotBegun map[int32]bool
 	// OnlyQueued is set if no code of the instance has ever run. If the turn ends it, its parent is told so.
 	OnlyQueued bool
-	// OnlySetup is set if the turn gives a pending instance what its orchestrator declares. It has not begun by that.
+	// OnlySetup is set if the turn gives an execution that has not begun what its orchestrator declares. The status stays.
 	OnlySetup bool
 	// NewPlace is set if [ChangePlace] has given the instance another place, for which the turn asks.
 	NewPlace bool

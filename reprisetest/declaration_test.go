@@ -258,3 +258,38 @@ func TestJobsInAQueue(t *testing.T) {
 		}
 	})
 }
+
+func TestDeclarationDoesNotParkOpenParents(t *testing.T) {
+	var declared atomic.Bool
+	r, child := reprise.NewRegistry(), clerkIn(onePerKey)
+	reprise.Bind(r, bareClerk, func(*reprise.Orchestration, paper) (reprise.None, error) { return reprise.None{}, nil })
+	reprise.Bind(r, filer, func(o *reprise.Orchestration, customer string) (string, error) {
+		clerk := bareClerk
+		if declared.Load() {
+			clerk = child
+		}
+		if _, err := clerk.Call(o, paper{Customer: customer}); err != nil {
+			return "", err
+		}
+		return "filed", o.Sleep(time.Minute)
+	})
+	bothWays(t, func(t *testing.T, start starter) {
+		declared.Store(false)
+		s := start(t, r, reprisetest.Patience(time.Hour))
+		q := queueTest{t, s, s.Client()}
+		var parents []client.Handle[string]
+		for _, customer := range []string{strings.Repeat("u", 2000), "panic"} {
+			h, err := client.Run(t.Context(), q.c, filer, customer)
+			q.must(err)
+			parents = append(parents, h)
+		}
+		time.Sleep(time.Second) // simulated; the children end
+		declared.Store(true)
+		q.killCode()
+		for _, h := range parents {
+			if got, err := h.Result(t.Context()); got != "filed" || err != nil {
+				t.Errorf("got %q, %v", got, err)
+			}
+		}
+	})
+}

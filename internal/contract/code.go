@@ -72,9 +72,12 @@ type EpisodeRequest struct {
 	// NeedsVersion is set for the first episode of an instance that was started without a version. If that episode
 	// [SetsUp], it may leave all messages but the start unrecorded.
 	NeedsVersion bool
-	// NeedsSetup is set for the first episode of a first execution, which may get its queue and tags in the same way.
+	// NeedsSetup is set for the first episode of an execution that may get its queue and tags in the same way.
 	// A leader of release 0.6 does not set it.
 	NeedsSetup bool
+	// OnlyCheck asks only for the Setup and the Tags of the episode. Arrived has the start, and nothing is recorded.
+	// Older code would run the orchestrator, so only a release that is known to have the declaration gets this.
+	OnlyCheck bool
 	// Episodes is the number of recorded episodes. An executor may continue a kept
 	// execution only if that has run exactly as many. Otherwise it replays History.
 	Episodes int64

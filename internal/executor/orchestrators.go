@@ -165,6 +165,9 @@ func (e *Orchestrators) AbandonedLocals() int { return e.activities.Abandoned() 
 // [Options.TurnLimit] is logged. If ctx is done when the code yields, the outcome is
 // discarded and the execution is not kept.
 func (e *Orchestrators) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
+	if req.OnlyCheck {
+		return e.check(ctx, req)
+	}
 	s, err := e.setupOf(ctx, &req)
 	if err != nil {
 		return history.Episode{}, err

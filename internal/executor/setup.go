@@ -36,8 +36,9 @@ func (e *Orchestrators) setupOf(ctx context.Context, req *contract.EpisodeReques
 		s.version = e.registry.DefaultVersionOf(req.Name)
 		s.differs = s.version != ""
 	}
-	first, belowLevel := req.NeedsSetup || s.differs, req.FormatLevel < history.SetupLevel
-	if !first && !belowLevel || len(req.Arrived) < 2 {
+	// A leader of release 0.6 tells a start from a run that has continued as new only by NeedsVersion.
+	belowLevel := req.FormatLevel < history.SetupLevel
+	if first := req.NeedsSetup || s.differs || belowLevel && req.NeedsVersion; !first || len(req.Arrived) < 2 {
 		return s, nil
 	}
 	started, ok := req.Arrived[1].Body.(*history.ExecutionStarted)
@@ -46,12 +47,6 @@ func (e *Orchestrators) setupOf(ctx context.Context, req *contract.EpisodeReques
 	}
 	declared := internalapi.SetupOf(e.registry, req.Name, cmp.Or(s.version, req.Version))
 	if declared == nil {
-		return s, nil
-	}
-	if !first && !req.NeedsVersion { // a leader of release 0.6 does not tell a start from a run that has continued as new
-		if declared.Queue != "" && (started.Queue == nil || started.Queue.Queue != declared.Queue) {
-			return s, errNeedsUpgrade
-		}
 		return s, nil
 	}
 	want, failure, err := e.compute(ctx, *req, declared)
@@ -71,6 +66,30 @@ func (e *Orchestrators) setupOf(ctx context.Context, req *contract.EpisodeReques
 		return s, errNeedsUpgrade
 	}
 	return s, nil
+}
+
+// check answers a request with OnlyCheck.
+func (e *Orchestrators) check(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
+	if _, err := e.registry.OrchestratorOf(req.Name, e.versionFor(&req)); err != nil {
+		return history.Episode{}, fmt.Errorf("%w: %w", contract.ErrUnbound, err)
+	}
+	declared := internalapi.SetupOf(e.registry, req.Name, e.versionFor(&req))
+	if declared == nil || len(req.Arrived) < 2 {
+		return history.Episode{}, nil
+	}
+	want, failure, err := e.compute(ctx, req, declared)
+	if err != nil || failure != nil {
+		return history.Episode{Setup: &history.Setup{Failure: failure}}, err
+	}
+	return history.Episode{Setup: &history.Setup{Queue: want.Queue}, Tags: want.Tags}, nil
+}
+
+// versionFor returns the version with which a run begins.
+func (e *Orchestrators) versionFor(req *contract.EpisodeRequest) string {
+	if req.NeedsVersion {
+		return e.registry.DefaultVersionOf(req.Name)
+	}
+	return req.Version
 }
 
 // compute calls the functions of a declaration in an episode that is thrown away. So they run under the same watch as

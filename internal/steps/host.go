@@ -110,7 +110,7 @@ func (h *Host) begin(ctx context.Context, r *Request) (_ contract.EpisodeRequest
 	req := contract.EpisodeRequest{
 		Key: r.Key, Name: r.Name, Version: r.Version, Episodes: r.Episodes, History: past.whole, Pages: past.pages, NewFields: r.NewFields,
 		Marks: contract.Marks{Expected: uint64(r.Mark), Next: mark}, LetFail: r.LetFail, Untried: r.Untried, NeedsVersion: r.NeedsVersion,
-		NeedsSetup: r.NeedsSetup,
+		NeedsSetup: r.NeedsSetup, OnlyCheck: r.OnlyCheck,
 	}
 	if r.Mark == 0 {
 		req.Marks.Expected = mark // which no copy has

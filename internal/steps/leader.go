@@ -87,7 +87,7 @@ func Ping(ctx context.Context, call Call) error {
 func requestOf(req *contract.EpisodeRequest, from Mark) *Request {
 	return &Request{
 		Key: req.Key, Name: req.Name, Version: req.Version, Episodes: req.Episodes, Mark: from, Rewound: req.Kept != nil,
-		LetFail: req.LetFail, Untried: req.Untried, NeedsVersion: req.NeedsVersion, NeedsSetup: req.NeedsSetup, NewFields: req.NewFields,
+		LetFail: req.LetFail, Untried: req.Untried, NeedsVersion: req.NeedsVersion, NeedsSetup: req.NeedsSetup, OnlyCheck: req.OnlyCheck, NewFields: req.NewFields,
 	}
 }
 

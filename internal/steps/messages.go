@@ -54,6 +54,7 @@ type Request struct {
 	Untried      bool `msgpack:",omitempty"`
 	NeedsVersion bool `msgpack:",omitempty"`
 	NeedsSetup   bool `msgpack:",omitempty"`
+	OnlyCheck    bool `msgpack:",omitempty"`
 
 	NewFields *codecs.NewFields `msgpack:",omitempty"`
 

@@ -62,6 +62,9 @@ type Config struct {
 	// order in which the executor asks them. Each has a name that changes with its code. A program
 	// that could not continue an instance does not try that again. Nil: there is one program.
 	Programs func(name string) []string
+	// DeclaredQueue returns the queue that the code declares for an orchestrator, or "". present is false if no node or
+	// Go worker runs it now. Nil: only first turns tell of declarations.
+	DeclaredQueue func(history.Work) (queue string, present bool)
 	// ActivityPrograms is like Programs for an activity. Nil: no new program ends a wait for a repair.
 	ActivityPrograms func(history.Work) []string
 	// Space returns how much the partition may still write. The loop calls it ten times a second, so it

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -13,11 +14,12 @@ import (
 // declaredQueues knows which orchestrators declare a queue, so that their starts keep their order there before a
 // worker has computed their keys.
 //
-// Nobody registers a declaration. A partition that learns of one tells the owner of the queue, which announces it to
-// all partitions, and admits no new run until all have answered. Each partition first gives tickets to the starts that
-// it has accepted before.
+// Nobody registers a declaration. A partition learns of one from the code that is connected, from a first turn or from a
+// caller. It tells the owner of the queue, which announces it to all partitions, and admits no new run until all
+// have answered. Each partition first gives tickets to the starts that it has accepted before.
 type declaredQueues struct {
 	rows map[partition.NamedOrchestrator]string // a copy of the state; nil until it is read
+	told map[partition.NamedOrchestrator]string // to their owners, and not announced here yet
 }
 
 // of returns the queue that an orchestrator is known to declare, or "".
@@ -30,6 +32,7 @@ func (d *declaredQueues) of(b *base, o partition.NamedOrchestrator) (queue strin
 
 // set notes the queue of an orchestrator; "": it has none.
 func (d *declaredQueues) set(b *base, o partition.NamedOrchestrator, queue string) error {
+	delete(d.told, o)
 	if known, err := d.of(b, o); err != nil || known == queue {
 		return err
 	}
@@ -40,9 +43,33 @@ func (d *declaredQueues) set(b *base, o partition.NamedOrchestrator, queue strin
 	return nil
 }
 
-// entryFor returns the entry for a start that names no queue, or nil.
-func (d *declaredQueues) entryFor(b *base, hub history.TaskHub, name string) (*history.QueueEntry, error) {
-	queue, err := d.of(b, partition.NamedOrchestrator{Hub: hub, Name: name})
+func (c *Config) declaredQueue(work history.Work) (queue string, present bool) {
+	if c.DeclaredQueue == nil {
+		return "", false
+	}
+	return c.DeclaredQueue(work)
+}
+
+// now returns the queue that the code declares for some work, or "". The rows count only while no code is connected.
+func (d *declaredQueues) now(b *base, work history.Work) (string, error) {
+	if b.cfg.formatLevel() < history.SetupLevel {
+		return "", nil
+	}
+	if queue, present := b.cfg.declaredQueue(work); present || queue != "" {
+		return queue, nil
+	}
+	return d.of(b, partition.NamedOrchestrator{Hub: work.Hub, Name: work.Name})
+}
+
+// entryFor returns the entry for a start that names no queue, or nil. It tells the owner of a declaration that is new.
+func (d *declaredQueues) entryFor(ls *lanes, work history.Work) (*history.QueueEntry, error) {
+	o := partition.NamedOrchestrator{Hub: work.Hub, Name: work.Name}
+	queue, err := d.of(ls.base, o)
+	if queue == "" && err == nil {
+		if queue, err = d.now(ls.base, work); queue != "" && err == nil {
+			err = d.tellOwner(ls, o, queue)
+		}
+	}
 	if queue == "" {
 		return nil, err
 	}
@@ -51,9 +78,13 @@ func (d *declaredQueues) entryFor(b *base, hub history.TaskHub, name string) (*h
 
 // tellOwner tells the owner of a queue that an orchestrator declares it, unless that was announced here.
 func (d *declaredQueues) tellOwner(ls *lanes, o partition.NamedOrchestrator, queue string) error {
-	if known, err := d.of(ls.base, o); err != nil || known == queue {
+	if known, err := d.of(ls.base, o); err != nil || known == queue || d.told[o] == queue {
 		return err
 	}
+	if d.told == nil {
+		d.told = make(map[partition.NamedOrchestrator]string)
+	}
+	d.told[o] = queue
 	declare := &history.QueueMessage{Op: history.QueueDeclare, Entry: history.QueueEntry{Queue: queue, Key: o.Name}}
 	return ls.send([]partition.OutboxMessage{partition.MessageToQueue(partition.Address{Hub: o.Hub, ID: history.QueueOwner(queue)}, declare, ls.now)})
 }
@@ -84,24 +115,37 @@ func (r *startCommand) findQueue(l *loop) error {
 	if r.Queue != nil && !r.Queue.Declared {
 		return nil
 	}
-	entry, err := l.instances.declared.entryFor(l.instances.base, r.Instance.Hub, r.Name)
+	entry, err := l.instances.declared.entryFor(&l.lanes, history.WorkOf(r.Instance.Hub, r.Name, r.Version))
 	if r.Queue == nil || err != nil {
 		r.Queue = entry
 		return err
 	}
 	r.Queue = new(*r.Queue)
-	if r.Queue.Declared = false; entry != nil || l.cfg.formatLevel() < history.SetupLevel {
+	if r.Queue.Declared, r.computed = false, true; entry != nil || l.cfg.formatLevel() < history.SetupLevel {
 		return nil
 	}
 	return l.instances.declared.tellOwner(&l.lanes, partition.NamedOrchestrator{Hub: r.Instance.Hub, Name: r.Name}, r.Queue.Queue)
 }
 
+// refusePriority returns an error if a caller gives a priority that a declaration would replace. Go code that names its queue
+// may be from before the declaration, and a restart or a schedule has nobody to correct it. Their starts go on.
+func (r *startCommand) refusePriority(l *loop) (refusal, err error) {
+	if r.Queue == nil || r.Queue.Priority == 0 || r.Queue.Limits != nil || r.Replaces != "" || r.Scheduled != nil || r.answer != nil {
+		return nil, nil
+	}
+	queue, err := l.instances.declared.now(l.instances.base, history.WorkOf(r.Instance.Hub, r.Name, r.Version))
+	if queue == "" {
+		return nil, err
+	}
+	return fmt.Errorf("%w: orchestrator %q declares queue %q, and takes the priority from its input; remove the priority from the start", api.ErrInvalid, r.Name, queue), err
+}
+
 // withQueue returns the start in a message, or a copy with the unknown key if it needs that.
-func (d *declaredQueues) withQueue(b *base, hub history.TaskHub, started *history.ExecutionStarted) (*history.ExecutionStarted, error) {
+func (d *declaredQueues) withQueue(ls *lanes, hub history.TaskHub, started *history.ExecutionStarted) (*history.ExecutionStarted, error) {
 	if started.Queue != nil {
 		return started, nil
 	}
-	entry, err := d.entryFor(b, hub, started.Name)
+	entry, err := d.entryFor(ls, history.WorkOf(hub, started.Name, started.Version))
 	if entry != nil {
 		started = new(*started)
 		started.Queue = entry

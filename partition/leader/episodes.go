@@ -141,9 +141,12 @@ func (ep *episodes) startReady() error {
 func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 	wanted := in.wantsTurn
 	in.wantsTurn = false
-	if !wanted || ep.instances.loaded[in.ref] != in || in.record == nil || in.record.Status.Ended() || in.record.IsStopped() || in.job != nil {
+	if !wanted || ep.instances.loaded[in.ref] != in || in.record == nil || in.record.Status.Ended() || in.job != nil {
 		ep.instances.checkIdle(in)
 		return nil
+	}
+	if in.record.IsStopped() {
+		return placeChecks{ep}.startCheck(in)
 	}
 	if in.record.SuspensionDue() {
 		ep.instances.checkIdle(in)
@@ -234,7 +237,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version, LetFail: in.record.LetFail,
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in),
-		NeedsVersion: partition.NeedsVersion(in.record), NeedsSetup: partition.NeedsSetup(in.record),
+		NeedsVersion: partition.NeedsVersion(in.record), NeedsSetup: partition.NeedsSetup(in.record, ep.cfg.formatLevel()),
 		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.notes.unnoted.remove(localAttemptOf(in)),
 		Overrun: in.overrun(), Guarded: in.record.IsClaiming(), Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
 		Asked: &j.asked, LostEnd: &j.lostEnd, Early: early, Sent: sent,
@@ -350,6 +353,9 @@ func (j *job) handle(l *loop) error {
 	}
 	if len(in.queries) > 0 {
 		defer l.instances.queue(in)
+	}
+	if j.request.OnlyCheck {
+		return placeChecks{&l.episodes}.finishCheck(in, j)
 	}
 	if len(j.messages) == 0 && in.extraTurn {
 		l.revivals.repeatIfUnanswered(in, j)
@@ -504,7 +510,7 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 		return ep.workerLines.putBack(in)
 	case errors.Is(j.err, contract.ErrNoLocal):
 		return ep.parking.parkAbandoned(j)
-	case contract.ReasonOf(j.err).Code == reason.NeedsUpgrade && !errors.Is(j.err, contract.ErrNoLocal):
+	case contract.ReasonOf(j.err).Code == reason.NeedsUpgrade:
 		return ep.parking.parkUntilRoom(in, &noRoomError{partition.BelowLevel, j.err.Error()})
 	case errors.Is(j.err, contract.ErrUnbound):
 		if errors.Is(j.err, contract.ErrOtherRelease) {

@@ -65,6 +65,10 @@ func (ep *episodes) fork(in *loadedInstance, r *forkCommand) error {
 		in.record.Releases.TouchedBy(release)
 	}
 	r.fork.Release, r.fork.Home = r.Writer, r.Home
+	var err error
+	if r.fork.Declared, err = ep.instances.declared.now(ep.base, workOfRun(in)); err != nil {
+		return err
+	}
 	fx, err := r.fork.Write(&ep.state, in.addr, in.record, ep.now)
 	if err != nil {
 		return err

@@ -30,11 +30,14 @@ func (ls *lanes) orderInQueue(m *partition.OutboxMessage) error {
 	switch b := m.Event.Body.(type) {
 	case *history.QueueMessage:
 		b.Ordered = b.Ordered || b.Op.ForOwner()
+		if ls.cfg.formatLevel() < history.SetupLevel {
+			b.Orchestrator = 0
+		}
 	case *history.ExecutionStarted, *history.ExecutionRewound:
 		// The limits of a turn do not count these asks. Without room for them, the runs ask by themselves, in any order.
 		if started, ok := b.(*history.ExecutionStarted); ok && ls.state.open.size() < turnBytes-inlineBytes {
 			var err error
-			if m.Event.Body, err = ls.instances.declared.withQueue(ls.base, m.Hub, started); err != nil {
+			if m.Event.Body, err = ls.instances.declared.withQueue(ls, m.Hub, started); err != nil {
 				return err
 			}
 		}
@@ -73,6 +76,8 @@ func (ep *episodes) enqueue(in *loadedInstance, start *message, answer *history.
 	ep.timers.addAll(fx.Armed)
 	if in.record.HasPlace() {
 		ep.instances.requestTurn(in)
+	} else if err := (placeChecks{ep}).planCheck(in); err != nil {
+		return err
 	}
 	return ep.instances.store(in)
 }
@@ -88,6 +93,9 @@ func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse, waited bool) erro
 		fx.Sent[0].Event.Body.(*history.QueueMessage).OldLimits = true
 	}
 	ep.timers.addAll(fx.Armed)
+	if err := (placeChecks{ep}).planCheck(in); err != nil {
+		return err
+	}
 	if in.record.IsSuspended() {
 		fx.Sent = append(fx.Sent, partition.StepAside(&ep.state, in.addr, in.record, ep.now)...)
 	}
@@ -107,9 +115,10 @@ func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
 }
 
 // failUnbegun fails an instance that gets no place. If a parent hears of that, nothing of the instance stays. Otherwise
-// it does, because it is all that tells of the refusal. It also stays if it has inherited steps to check, or unread events.
+// it does, because it is all that tells of the refusal. It also stays if it has continued as new, or has inherited steps to
+// check, or unread events.
 func (ep *episodes) failUnbegun(in *loadedInstance, why *history.Failure) error {
-	deletion := partition.Unqueued
+	deletion, continued := partition.Unqueued, in.record.Status != history.Pending && in.record.JustContinued() && !in.record.InFirstExecution()
 	if in.record.Status == history.Pending && in.record.HistoryOf == "" { // before the first commit, a local activity gets no key
 		deletion = partition.NeverRan
 	}
@@ -119,7 +128,7 @@ func (ep *episodes) failUnbegun(in *loadedInstance, why *history.Failure) error 
 	if err := ep.endByServer(in, &history.ExecutionCompleted{Status: history.Failed, Failure: why}, nil); err != nil {
 		return err
 	}
-	if in.record.Parent == nil || in.record.IsKept() {
+	if in.record.Parent == nil || in.record.IsKept() || continued {
 		return nil
 	}
 	if err := partition.DeleteInstance(&ep.state, in.addr, in.record); err != nil {

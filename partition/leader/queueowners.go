@@ -2,6 +2,7 @@ package leader
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -19,6 +20,8 @@ type queueOwners struct {
 	searched bool
 	after    partition.QueueAddress // the last one that the search has seen
 	missed   bool
+	// later has the queues that need a step at a later time, by the loop's uptime. It may be too early.
+	later map[partition.QueueAddress]time.Duration
 }
 
 // maxUnfinishedQueues bounds the queues that are served in turns.
@@ -58,7 +61,19 @@ func (qo *queueOwners) carryOut(a partition.QueueAddress, effects partition.Queu
 	if effects.Unfinished {
 		qo.noteUnfinished(a)
 	}
+	qo.noteDue(a, effects.Due)
 	return qo.lanes.send(effects.Messages)
+}
+
+func (qo *queueOwners) noteDue(a partition.QueueAddress, due time.Time) {
+	if due.IsZero() {
+		delete(qo.later, a)
+		return
+	}
+	if qo.later == nil {
+		qo.later = make(map[partition.QueueAddress]time.Duration)
+	}
+	qo.later[a] = qo.uptime + min(max(due.Sub(qo.now), time.Millisecond), history.KeyPatience)
 }
 
 func (qo *queueOwners) noteUnfinished(a partition.QueueAddress) {
@@ -72,13 +87,28 @@ func (qo *queueOwners) noteUnfinished(a partition.QueueAddress) {
 }
 
 func (qo *queueOwners) due() time.Duration {
-	return dueIf(len(qo.unfinished) > 0 || !qo.searched || qo.missed)
+	at := dueIf(len(qo.unfinished) > 0 || !qo.searched || qo.missed)
+	for _, later := range qo.later {
+		at = min(at, later)
+	}
+	return at
 }
 
 // step serves a page of one queue, or searches a page of queues.
 func (qo *queueOwners) step() error {
 	if qo.logBusy() {
 		return nil
+	}
+	var due []partition.QueueAddress
+	for a, at := range qo.later {
+		if at <= qo.uptime {
+			due = append(due, a)
+		}
+	}
+	slices.SortFunc(due, func(a, b partition.QueueAddress) int { return strings.Compare(a.String(), b.String()) })
+	for _, a := range due {
+		delete(qo.later, a)
+		qo.noteUnfinished(a)
 	}
 	if len(qo.unfinished) == 0 {
 		return qo.search()
@@ -104,6 +134,7 @@ func (qo *queueOwners) search() error {
 		if qo.after = q.Address; q.Unfinished {
 			qo.noteUnfinished(q.Address)
 		}
+		qo.noteDue(q.Address, q.Due)
 		rows++
 		return rows < rowsPerPage
 	})

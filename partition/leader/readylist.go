@@ -169,7 +169,7 @@ func (is *instances) beginReading() {
 // takeReady queues an instance of the ready list, if its line has room.
 func (is *instances) takeReady(ref api.InstanceRef) error {
 	in, err := is.load(ref)
-	if err != nil || in.record == nil || in.resting || in.record.Stored == 0 || in.record.IsHeld() {
+	if err != nil || in.record == nil || in.resting || in.record.Stored == 0 || !partition.MayRunCode(in.record) {
 		return err
 	}
 	if in.queued || in.job != nil {

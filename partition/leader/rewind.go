@@ -95,6 +95,10 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 		return err
 	}
 	o.BelowRerunLevel = ep.cfg.formatLevel() < history.RerunLevel
+	var err error
+	if o.Declared, err = ep.instances.declared.now(ep.base, workOfRun(in)); err != nil {
+		return err
+	}
 	open, key := !in.record.Status.Ended(), ep.instances.key(in)
 	if open {
 		ep.parking.probeAnother(in)

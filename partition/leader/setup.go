@@ -54,12 +54,17 @@ func (ep *episodes) changePlace(in *loadedInstance, t *partition.Turn) (release 
 	if declared != nil {
 		err = ep.instances.declared.tellOwner(ep.lanes, orchestrator, declared.Queue)
 	} else if r.Place.LacksKey() && !t.ByServer {
-		err = ep.instances.declared.set(ep.base, orchestrator, "")
+		if queue, _ := ep.cfg.declaredQueue(workOfRun(in)); queue == "" { // otherwise only this release lacks it
+			err = ep.instances.declared.set(ep.base, orchestrator, "")
+		}
 	}
+	ep.tellLostPriority(in, declared)
 	switch {
 	case declared != nil && !r.Place.Queue().SameKey(declared):
 		t.NewPlace = true
 		release = partition.ChangePlace(&ep.state, in.addr, r, declared, ep.lanes.lastTicket(in.ref.Hub, declared.Queue), ep.now)
+	case declared != nil: // it has its place already
+		r.Place.Entry.Priority = declared.Priority
 	case r.Place.LacksKey():
 		release = partition.ChangePlace(&ep.state, in.addr, r, nil, 0, ep.now)
 	}
@@ -69,4 +74,31 @@ func (ep *episodes) changePlace(in *loadedInstance, t *partition.Turn) (release 
 // stepAside is [partition.StepAside]. The caller writes the record.
 func (ep *episodes) stepAside(in *loadedInstance) error {
 	return ep.lanes.send(partition.StepAside(&ep.state, in.addr, in.record, ep.now))
+}
+
+// tellLostPriority logs that a declaration replaces the priority of a start that nobody could refuse.
+func (ep *episodes) tellLostPriority(in *loadedInstance, declared *history.QueueEntry) {
+	if own := in.record.Place.Queue(); own != nil && declared != nil && own.Priority != 0 && own.Priority != declared.Priority && in.record.Status == history.Pending {
+		ep.logger.Warn("replaced the priority of a start by the one that its orchestrator declares", "instance", in.addr.String(),
+			"name", in.record.Name, "priority", own.Priority, "declared", declared.Priority)
+	}
+}
+
+// stepAsideIfSlow lets later starts pass a run whose key takes too long to compute.
+func (ep *episodes) stepAsideIfSlow(j *job) error {
+	if j.time.asideAt == 0 || ep.uptime < j.time.asideAt {
+		return nil
+	}
+	in := j.instance
+	if j.time.asideAt = 0; in.job != j {
+		return nil
+	}
+	if err := ep.stepAside(in); err != nil {
+		return err
+	}
+	return partition.StoreMessages(&ep.state, in.addr, in.record, nil)
+}
+
+func workOfRun(in *loadedInstance) history.Work {
+	return history.WorkOf(in.ref.Hub, in.record.Name, in.record.Version)
 }

@@ -25,7 +25,8 @@ func (l *Leader) Start(ctx context.Context, req api.StartRequest) (api.StartAnsw
 
 type startCommand struct {
 	api.StartRequest
-	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
+	answer   *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
+	computed bool                  // the caller has computed the place from the declaration
 }
 
 // do starts the instance, or answers with the existing one as the reuse policy says.
@@ -74,6 +75,12 @@ func (r *startCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if !r.ScheduledStart.After(l.now) && r.answer == nil && l.refuseIfBehind(q, r.Name) {
 		return nil
 	}
+	if refusal, err := r.refusePriority(l); err != nil {
+		return err
+	} else if refusal != nil {
+		q.done <- outcome{err: refusal}
+		return nil
+	}
 	if err := r.findQueue(l); err != nil {
 		return err
 	}
@@ -108,6 +115,7 @@ func (r *startCommand) do(l *loop, q *request, in *loadedInstance) error {
 		return l.episodes.scheduleStart(in, m)
 	}
 	if r.Queue != nil {
+		in.record.Place.Unchecked = !r.computed && !r.Queue.LacksKey() && r.answer != nil && r.answer.Op != history.QueueGrant // see planCheck
 		return l.episodes.enqueue(in, m, r.answer, mayRefuse)
 	}
 	if err := l.instances.post(in, m); err != nil {

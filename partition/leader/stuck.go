@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/fairclock"
 	"github.com/reprise-run/reprise/partition"
@@ -39,6 +40,7 @@ func (c *jobClock) begin() { c.fair = new(fairclock.Clock) }
 type jobTime struct {
 	watch    fairclock.Stopwatch
 	hangsAt  time.Duration // at the earliest, by the loop's uptime; set when the job becomes slow
+	asideAt  time.Duration // when its run stops holding later starts back, by the loop's uptime; 0: it holds none
 	waited   time.Duration // when it was last seen waiting, by the loop's uptime
 	endless  bool          // it never hangs; see [Config].Dev
 	returned atomic.Bool   // the job has ended, and waits for the loop
@@ -171,6 +173,9 @@ func (ep *episodes) slowDue() time.Duration {
 		at, oldest = ep.jobs[0].since+slowEpisode, ep.jobs[0].since
 	}
 	for _, j := range ep.slow {
+		if j.time.asideAt != 0 {
+			at = min(at, j.time.asideAt)
+		}
 		if j.mayHang() {
 			at, oldest = min(at, j.time.hangsAt), min(oldest, j.since)
 		}
@@ -198,6 +203,9 @@ func (ep *episodes) handleSlow() error {
 	}
 	ep.readClock()
 	for _, j := range ep.slow {
+		if err := ep.stepAsideIfSlow(j); err != nil {
+			return err
+		}
 		if !j.mayHang() || ep.uptime < j.time.hangsAt {
 			continue
 		}
@@ -240,6 +248,9 @@ func (ep *episodes) noteSlow(j *job) {
 		return
 	}
 	ep.slow = append(ep.slow, j)
+	if j.request.NeedsSetup && j.instance.job == j && j.instance.record.Place.LacksKey() {
+		j.time.asideAt = j.since + history.KeyPatience
+	}
 	text, name := "episode did not yield within a second", ep.codeOf(j.instance, j.request.Name)
 	if j.queries != nil {
 		text, name = "query got no answer within a second", queriesOf(name)

@@ -49,7 +49,8 @@ func (ts *tentativeStarts) ask(l *loop, q *request, r *startCommand, in *loadedI
 	}
 	if t == nil {
 		t = &tentativeStart{loop: l, lane: lane, queue: r.Queue, ticket: history.Ticket{Run: ticketRun(q, r), Number: l.lanes.lastTicket(in.ref.Hub, r.Queue.Queue) + 1}}
-		ask := &history.QueueMessage{Op: history.QueueAsk, Entry: *r.Queue, Ticket: t.ticket, MayRefuse: !r.replacesQueued(in), Tentative: true, Prepared: r.Prepared}
+		ask := &history.QueueMessage{Op: history.QueueAsk, Entry: *r.Queue, Ticket: t.ticket, MayRefuse: !r.replacesQueued(in), Tentative: true, Prepared: r.Prepared,
+			Orchestrator: history.QueueGroup(r.Name)}
 		if r.ScheduledStart.After(l.now) {
 			t.ticket.Run = r.Execution
 			ask.Op, ask.Ticket, ask.Age = history.QueueBook, t.ticket, partition.StartAge(r.ScheduledStart)

@@ -83,7 +83,7 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 		in.scanned = inboxScan{}
 	}
 	in.extraTurn, t.LostUntil = false, ep.lostUntil(in.record, t)
-	t.OnlySetup = in.record.Status == history.Pending && contract.SetsUp(t.Episode)
+	t.OnlySetup = partition.OnlySetsUp(in.record) && contract.SetsUp(t.Episode)
 	release, err := ep.changePlace(in, &t)
 	if err != nil {
 		return fx, err

@@ -124,11 +124,11 @@ func (h *Hosts) nodeReleasesFor(work history.Work) (all []rollout.Host) {
 	if h.code.HasYielded(work) {
 		return nil
 	}
-	bound, binding := h.code.Registry.Runnable, h.nodesWithOrchestrator
+	bound, binding := h.code.Registry.Runs(work.Name), h.nodesWithOrchestrator
 	if work.Kind == history.EntityWork {
-		bound, binding = h.code.entities.Names, h.nodesWithEntity
+		bound, binding = slices.Contains(h.code.entities.Names(), work.Name), h.nodesWithEntity
 	}
-	if slices.Contains(bound(), work.Name) {
+	if bound {
 		all = append(all, rollout.Host{ID: h.releaseID(nil, h.self), Inputs: h.code.Inputs})
 	}
 	for _, node := range binding(work.Name) {

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/httpapi"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -76,7 +77,7 @@ func (o *office) hire(name string, d reprise.Orchestrator[string, reprise.None])
 		}
 		return none, err
 	})
-	return o.goWorker(name, "a", r)
+	return o.goWorker(name, "a", r, func(c *goworker.Config) { c.Program = name })
 }
 
 // post starts documents over HTTP, on the nodes a and b in turn.

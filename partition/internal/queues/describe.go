@@ -28,6 +28,7 @@ type queueRowName struct {
 	ticket ticketName
 	stands queueStanding
 	number uint64
+	list   uint64 // of an arrival
 }
 
 func parseQueueRow(key []byte) (n queueRowName, err error) {
@@ -41,6 +42,12 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 			return n, rows.ErrShortKey
 		}
 		n.stands, n.number, rest = queueStanding(rest[0]), binary.BigEndian.Uint64(rest[len(rest)-8:]), rest[1:len(rest)-8]
+	}
+	if t == rows.TableQueueArrivals {
+		if len(rest) < 8 {
+			return n, rows.ErrShortKey
+		}
+		n.list, rest = binary.BigEndian.Uint64(rest), rest[8:]
 	}
 	if t == rows.TableQueueFloors || t == rows.TableQueueArrivals {
 		if len(rest) < 8 {
@@ -94,6 +101,9 @@ func Describe(key, value []byte) (string, error) {
 	case rows.TableQueueBookings:
 		text, row = fmt.Sprintf("%s %q age=%d %s", text, n.key, n.number, n.ticket.describe()), &bookingRow{}
 	case rows.TableQueueArrivals:
+		if n.list != 0 {
+			text += " aside"
+		}
 		return fmt.Sprintf("%s age=%d %s %s", text, n.number, describeKey(n.key), n.ticket.describe()), nil
 	default:
 		text, row = fmt.Sprintf("%s %s #%d", text, n.stands, n.number), &turnRow{}

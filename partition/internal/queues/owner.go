@@ -17,6 +17,8 @@ type Effects struct {
 	Unfinished bool
 	// Armed are the graces of runs that have ended; see [EndGrace].
 	Armed []rows.Timer
+	// Due is when [Serve] will have something to do, if nothing else happens; zero: never.
+	Due time.Time
 }
 
 // How many turns are served with a message, how many runs an ask evicts, and how many turns and keys [Serve] serves.
@@ -52,14 +54,15 @@ func ownQueue(s rows.Store, a Address, now time.Time, step func(*queueOwner) (ch
 	case q.stored:
 		s.Delete(q.queueKey())
 	}
-	return Effects{o.messages, q.unfinished(), o.armed}, nil
+	return Effects{o.messages, q.unfinished(), o.armed, q.arrivals.due()}, nil
 }
 
 // Apply records a message for the owner of a queue. It touches a bounded number of rows. partitionOf may be nil.
 func Apply(partitionOf func(history.Slot) uint32, s rows.Store, a Address, from history.InstanceID, m *history.QueueMessage, now time.Time) (Effects, error) {
 	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
 		o.partitionOf = partitionOf
-		t := &ticketRow{ticketName: ticketName{from, m.Ticket.Run}, number: m.Ticket.Number, priority: m.Entry.Priority, mustWait: m.Op == history.QueueAsk && !m.MayRefuse}
+		t := &ticketRow{ticketName: ticketName{from, m.Ticket.Run}, number: m.Ticket.Number, priority: m.Entry.Priority, orchestrator: m.Orchestrator,
+			mustWait: m.Op == history.QueueAsk && !m.MayRefuse}
 		if m.For != "" {
 			t.instance, t.via = m.For, from
 		}
@@ -68,6 +71,7 @@ func Apply(partitionOf func(history.Slot) uint32, s rows.Store, a Address, from 
 			o.announce(m.Entry.Key)
 			return true, nil
 		case m.Op == history.QueueAnnounced:
+			o.arrivals.heldSince = o.now
 			o.arrivals.unanswered = max(o.arrivals.unanswered-1, 0) // the queue may have been deleted meanwhile
 			return true, o.admitArrivals(arrivalsPerMessage)
 		case m.Entry.LacksKey():
@@ -140,7 +144,7 @@ func (o *queueOwner) serveKey(k *queueKeyRow) error {
 // Serve grants a page of the places that a raised limit or an ended pause has freed.
 func Serve(s rows.Store, a Address, now time.Time) (Effects, error) {
 	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
-		if !o.unfinished() {
+		if o.arrivals.leaving = o.arrivals.leaving || o.arrivals.isOverdue(now); !o.unfinished() {
 			return false, nil
 		}
 		return true, o.servePage()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rows"
@@ -15,6 +16,8 @@ type Listed struct {
 	State   history.QueueState
 	// Unfinished is set if [Serve] has something to do.
 	Unfinished bool
+	// Due is as in [Effects].
+	Due time.Time
 	// Refused and Evicted count runs since the queue was created.
 	Refused, Evicted int64
 
@@ -34,7 +37,7 @@ func Scan(r rows.Reader, after Address, fn func(Listed) bool) error {
 		if err = cmp.Or(err, decodeQueueRecord(value, &q)); err != nil {
 			return false, fmt.Errorf("read queue %s: %w", a, err)
 		}
-		return fn(Listed{a, q.state(a.Name), q.unfinished(), q.refused, q.evictions, q.aside + q.arrivals.booked}), nil
+		return fn(Listed{a, q.state(a.Name), q.unfinished(), q.arrivals.due(), q.refused, q.evictions, q.aside + q.arrivals.booked}), nil
 	})
 }
 
@@ -125,7 +128,7 @@ func ReadPosition(r rows.Reader, a Address, key string, id history.InstanceID) (
 		return p, "", err
 	}
 	if p.Priority = t.priority; t.stands == standsArriving {
-		first, err := q.firstArrival()
+		first, err := q.firstBefore(t)
 		switch {
 		case first != nil && first.key == history.UnknownKey:
 			p.Holders = []history.InstanceID{first.ticket.instance}

@@ -22,7 +22,7 @@ import (
 //	queue-turns  standing, number             the key whose turn it is
 //	queue-floors period, key, 0               a floorRow
 //	queue-bookings key, 0, age, instance, 0, run: a bookingRow
-//	queue-arrivals age, key, 0, instance, 0, run: nothing
+//	queue-arrivals list, age, key, 0, instance, 0, run: nothing
 
 // Address names a queue in the partition that owns it.
 type Address struct {
@@ -388,6 +388,9 @@ type ticketRow struct {
 	booked      bool             // it lacks its key, and its start time has not come
 	admitted    history.QueueAge // when it got in line unconfirmed, if its key had a [pendingFloor] then
 	priority    int
+	// orchestrator is a [history.QueueGroup]. It matters only until the run is in line.
+	orchestrator uint64
+	list         uint64 // of the arrivals
 }
 
 // rank orders the runs that wait for their first place.
@@ -398,7 +401,7 @@ func (t *ticketRow) referred() bool { return t.stands == standsUndecided && t.vi
 
 func (t *ticketRow) fieldCount() int {
 	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0, t.mustWait && (t.stands == standsUndecided || t.stands == standsArriving), t.asked != 0, t.overtakes,
-		t.admitted != 0, t.priority != 0, t.booked)
+		t.admitted != 0, t.priority != 0, t.booked, t.orchestrator != 0 && (t.stands == standsUndecided || t.stands == standsArriving), t.list != 0)
 }
 
 func (t *ticketRow) fields(c *pack.Codec) {
@@ -418,6 +421,8 @@ func (t *ticketRow) fields(c *pack.Codec) {
 	pack.Number(c, &t.admitted)
 	pack.Number(c, &t.priority)
 	c.Bool(&t.booked)
+	pack.Number(c, &t.orchestrator)
+	pack.Number(c, &t.list)
 	if c.R != nil && t.stands > standsArriving && !t.stands.isNew() {
 		c.R.Fail("a ticket stands in a line that does not exist")
 	}

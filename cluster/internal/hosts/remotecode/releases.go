@@ -35,7 +35,8 @@ func (e *Executor) nodesAmong(nodes []peer.NodeID, only releases) []peer.NodeID 
 
 func runOf(req *contract.EpisodeRequest) rollout.Run {
 	work := history.Work{Hub: req.Key.Hub, Kind: history.OrchestratorWork, Name: req.Name, Version: req.Version}
-	return rollout.Run{Work: work, Instance: req.Key.Instance, Begun: req.Episodes > 0 || req.Origin.Rewound, Origin: req.Origin}
+	return rollout.Run{Work: work, Instance: req.Key.Instance, Begun: req.Episodes > 0 || req.Origin.Rewound, Origin: req.Origin,
+		NeedsSetup: req.NeedsSetup, OnlyCheck: req.OnlyCheck}
 }
 
 // inputOfChild returns where the start of a child will be, once a host has got it: as news, or for a replay. It returns

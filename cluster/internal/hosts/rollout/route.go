@@ -71,6 +71,8 @@ type Run struct {
 	Work     history.Work
 	Instance history.InstanceID
 	Begun    bool
+	// NeedsSetup and OnlyCheck are those of a [contract.EpisodeRequest].
+	NeedsSetup, OnlyCheck bool
 	contract.Origin
 }
 
@@ -120,6 +122,17 @@ func draws(c history.Canary, id history.InstanceID) bool {
 
 // Route returns the releases for the next step of a run; nil: any that binds it.
 func (x *Index) Route(r Run) *Route {
+	switch {
+	case r.OnlyCheck:
+		declaring, _ := x.declarersOf(r.Work)
+		return &Route{First: ids(declaring)}
+	case r.NeedsSetup:
+		return x.declarersFirst(r.Work, x.route(r))
+	}
+	return x.route(r)
+}
+
+func (x *Index) route(r Run) *Route {
 	if home := x.routeHome(r); home != nil {
 		return home
 	}

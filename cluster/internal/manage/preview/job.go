@@ -36,7 +36,7 @@ func Job(f JobFacts) []string {
 		s = append(s, actions.Of(f.Change.Action).Effect)
 	}
 	s.add("It runs as a job in the cluster, also after you leave. You can stop it, but not undo it.")
-	s.addIf(f.Filter.SelectsByTagOnly() && f.Change.Action != history.Restart && f.Change.Action != history.Fork,
+	s.addIf(f.Filter.SelectsByTagOnly() && f.Change.Action != history.Restart && f.Change.Action != history.Fork && f.Change.Action != history.Purge,
 		"A tag alone selects no children. To select some, add their name, their parent or what they wait for.")
 	s.addIf(f.Change.Recursive, "The number leaves out their children, which are changed even if they do not match.")
 	s.addIf(f.Change.Action == history.Restart && !f.Change.NewIDs, "The new runs replace the old ones, whose histories stay readable as earlier executions.")

@@ -29,7 +29,7 @@ func (q *QueueFlags) Entry(f *pflag.FlagSet) (*history.QueueEntry, error) {
 			return nil, Usage("--queue-key needs --queue")
 		}
 		if f.Changed("priority") {
-			return nil, Usage("--priority needs --queue")
+			return nil, Usage("--priority needs --queue; an orchestrator that declares its queue takes the priority from its input")
 		}
 		return nil, nil
 	}
