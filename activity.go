@@ -77,9 +77,6 @@ func (a *activity) start(o *Orchestration, in any, inType, outType reflect.Type,
 		return f
 	}
 	all := &attempts{o: o, future: f, next: options.retries.byHandler(o), about: history.CodeRetry{Kind: history.WaitsForActivity, Name: name}}
-	if options.next != nil {
-		all.next, options.retries = options.next, Retries{}
-	}
 	if !isOurs(name) {
 		all.out = outType
 	}
@@ -193,7 +190,6 @@ type activityOptions struct {
 	local    bool
 	noEffect bool
 	key      history.StepKey // zero: the engine derives it
-	next     whatNext        // if set, it replaces the retries
 	err      error
 }
 

@@ -1,6 +1,7 @@
 package reprise
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -18,7 +19,7 @@ import (
 // time. Then it gives the others back. And when it has no more to begin, it reports the slots that fall free.
 //
 // An activity would keep its slot while the leader retries it, and a few bad items would take all. So if its retries have
-// no end, the part makes the first attempts itself, and then sets it aside. The batch asks for the rest later.
+// no end, the part allows only the first attempts, and then sets it aside. The batch asks for the rest later.
 
 var partReports = Event[partReport]{event{"reprise.batch-report", `event "reprise.batch-report"`}}
 
@@ -96,8 +97,8 @@ type partItem struct {
 	index int
 	// last is its last try that has failed, and unclear the last one that a person was asked to check.
 	last, unclear *future
-	// givesWay is set when its attempts end only so that it can be set aside. If patient is set, they do not.
-	givesWay, patient bool
+	// patient is set if it was set aside, and now gets all its attempts.
+	patient bool
 }
 
 func runPart(o *Orchestration, in partInput) (_ partReport, err error) {
@@ -183,7 +184,7 @@ func (p *batchPart) begin(item *partItem) {
 				item.unclear.withdrawCheck()
 			}
 		case f.aborted:
-		case item.givesWay:
+		case p.givesWay(item, err):
 			f.withdrawCheck() // its further attempts will tell
 			p.aside = append(p.aside, item)
 		default:
@@ -209,7 +210,9 @@ func (p *batchPart) try(item *partItem) *future {
 	hash.Write(input)
 	key := history.StepKey(hash.Sum(nil))
 	if p.activity != nil {
-		opt := activityOption(func(s *activityOptions) { s.key, s.next = key, p.firstAttempts(item) })
+		opt := activityOption(func(s *activityOptions) {
+			s.key, s.retries.policy = key, cmp.Or(p.firstAttempts(item), s.retries.policy)
+		})
 		return p.activity.start(p.o, input, anyJSON, anyJSON, []ActivityOption{opt})
 	}
 	var id ChildOption = childOption(func(s *childOptions) { s.id, s.generated = key.Child(), true })
@@ -223,21 +226,22 @@ func (p *batchPart) try(item *partItem) *future {
 	return orchestrator{name: p.Step.Name, version: p.Step.Version}.start(p.o, input, anyJSON, []ChildOption{id})
 }
 
-// firstAttempts follows the policy of the activity until the item gives way. It returns nil if the leader is to do that.
-func (p *batchPart) firstAttempts(item *partItem) whatNext {
-	s := p.activity.options
-	policy := s.retries.policy
-	endless := policy.IsDefault() || policy != nil && policy.MaxAttempts == history.EndlessAttempts && policy.Total == 0
-	if item.givesWay = false; item.patient || !endless || s.task.ScheduleToClose > 0 || s.task.AtMostOnce {
+// firstAttempts returns the retries of an item that may be set aside, or else nil.
+func (p *batchPart) firstAttempts(item *partItem) *history.RetryPolicy {
+	if p.activity == nil || item.patient || p.activity.options.task.ScheduleToClose > 0 || p.activity.options.task.AtMostOnce {
 		return nil
 	}
-	byPolicy := s.retries.inCode(p.o)
-	return func(attempt int, f *history.Failure, err error) (backOff, bool) {
-		wait, again := byPolicy(attempt, f, err)
-		// A service that asks for a wait has no bad item, and would say the same to the next one.
-		item.givesWay = again && attempt >= eagerAttempts && f.RetryAfter() == 0
-		return wait, again && !item.givesWay
+	return p.activity.options.retries.policy.CutShort(eagerAttempts)
+}
+
+// givesWay reports whether an item has failed only because it had no more than its first attempts.
+func (p *batchPart) givesWay(item *partItem, err error) bool {
+	last, ok := errors.AsType[*RemoteError](err)
+	if !ok || p.firstAttempts(item) == nil {
+		return false
 	}
+	_, again := p.activity.options.retries.policy.Next(1, time.Time{}, time.Time{}, last.failure)
+	return again
 }
 
 // takeUp plans the next try of the items that a rewind asks for. One that is not from the batch means all.

@@ -34,8 +34,6 @@ const (
 	// maxPartBytes bounds the items of a part, and maxWaitingBytes those that wait when the next page is listed.
 	// maxLentBytes bounds those that all parts may give back, which the batch keeps until then.
 	maxPartBytes, maxWaitingBytes, maxLentBytes = 1 << 20, 2 << 20, 8 << 20
-	// maxFailedParts bounds the parts that the state has for a retry.
-	maxFailedParts = 50_000
 	// maxAside is how many items may be set aside while others wait. More mean an outage, which the batch waits out.
 	maxAside = 1000
 	// upgradePoll is how often a batch looks whether the cluster can run it.
@@ -164,7 +162,7 @@ func (b *batch) run() error {
 	defer b.linger.reset()
 	adopted := len(b.Open)
 	for ; ; b.wait() {
-		b.Progress.Stopped = b.ListError != "" || b.NewFailures > b.Progress.Tolerate || len(b.Failed) >= maxFailedParts
+		b.Progress.Stopped = b.ListError != "" || b.NewFailures > b.Progress.Tolerate || len(b.Failed) >= batches.MaxFailedParts
 		if b.o.scope.err == nil && len(b.ended) == 0 {
 			long := b.o.HistoryLength() > 8*adopted && b.waitingBytes <= maxLentBytes && b.o.ShouldContinueAsNew()
 			if long && !b.listing {

@@ -46,7 +46,8 @@ func (p *RetryPolicy) Next(attempt int, first, now time.Time, f *Failure) (next 
 	if p.IsDefault() {
 		return nextByDefault(attempt, now, f)
 	}
-	if p == nil || attempt >= p.MaxAttempts || f.NonRetriable || slices.Contains(p.NonRetryable, f.Code) && f.Code != "" {
+	if p == nil || attempt >= p.MaxAttempts || f.NonRetriable || slices.Contains(p.NonRetryable, f.Code) && f.Code != "" ||
+		slices.Contains(p.NonRetryable, anyAnswer) && !f.IsTrouble() {
 		return time.Time{}, false
 	}
 	next = now.Add(cmp.Or(f.RetryAfter(), p.interval(attempt)))

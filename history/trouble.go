@@ -70,6 +70,24 @@ func (p *RetryPolicy) AwaitsResult() bool {
 // AwaitsRepair reports whether p is [AwaitRepair] or [AwaitResult]. It returns false for nil.
 func (p *RetryPolicy) AwaitsRepair() bool { return p != nil && p.MaxAttempts < 0 }
 
+// anyAnswer is in the NonRetryable of a policy that repeats only trouble. It needs format level 8.
+const anyAnswer = "reprise.any_answer"
+
+// CutShort returns a policy that follows p for some attempts, and then gives up. It returns nil if p gives up by itself.
+func (p *RetryPolicy) CutShort(attempts int) (short *RetryPolicy) {
+	switch {
+	case p.IsDefault():
+		short = new(defaultWaits)
+		short.NonRetryable = []string{anyAnswer}
+	case p != nil && p.MaxAttempts == EndlessAttempts && p.Total == 0:
+		short = new(*p)
+	default:
+		return nil
+	}
+	short.MaxAttempts = attempts
+	return short
+}
+
 // nextByDefault is [RetryPolicy.Next] for [DefaultRetry].
 func nextByDefault(attempt int, now time.Time, f *Failure) (next time.Time, again bool) {
 	switch attempt %= DefaultAttempts; {

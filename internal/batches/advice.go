@@ -5,9 +5,6 @@ import "github.com/reprise-run/reprise/history"
 // MaxFailedParts bounds the parts that a batch keeps for a retry. With that many, it starts no further items.
 const MaxFailedParts = 50_000
 
-// EagerAttempts is how many attempts a part makes itself, before it sets an item aside.
-const EagerAttempts = 3
-
 // Retriable reports whether a retry has something to do in a batch. One that was canceled or terminated takes none.
 func Retriable(b history.BatchStatus) bool {
 	return b.Status == history.Failed || !b.Status.Ended() && b.Failed+b.Retrying+b.SetAside > 0

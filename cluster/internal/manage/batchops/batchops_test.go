@@ -25,27 +25,26 @@ import (
 )
 
 var (
-	outer        = reprise.NewOrchestrator[job, string]("outer")
-	importAll    = reprise.NewOrchestrator[job, string]("import")
-	listPages    = reprise.NewActivity[int, reprise.Page[int, int]]("list")
-	index        = reprise.NewActivity[int, reprise.None]("index")
-	indexOnce    = reprise.NewActivity[int, reprise.None]("index", reprise.AtMostOnce())
-	indexAgain   = reprise.NewActivity[int, reprise.None]("index", reprise.Retry(1000, time.Hour, reprise.NotOn(errBroken)))
-	indexEndless = reprise.NewActivity[int, reprise.None]("index", reprise.RetryForever(time.Hour, reprise.NotOn(errBroken)))
-	indexChild   = reprise.NewOrchestrator[int, reprise.None]("index-child")
-	listTexts    = reprise.NewActivity[int, reprise.Page[string, int]]("list-texts")
-	indexText    = reprise.NewActivity[string, reprise.None]("index-text")
-	announce     = reprise.NewActivity[int, reprise.None]("announce")
-	errBroken    = reprise.NewError("broken", "the document is broken")
+	outer      = reprise.NewOrchestrator[job, string]("outer")
+	importAll  = reprise.NewOrchestrator[job, string]("import")
+	listPages  = reprise.NewActivity[int, reprise.Page[int, int]]("list")
+	index      = reprise.NewActivity[int, reprise.None]("index")
+	indexOnce  = reprise.NewActivity[int, reprise.None]("index", reprise.AtMostOnce())
+	indexAgain = reprise.NewActivity[int, reprise.None]("index", reprise.RetryForever(time.Hour, reprise.NotOn(errBroken)))
+	indexChild = reprise.NewOrchestrator[int, reprise.None]("index-child")
+	listTexts  = reprise.NewActivity[int, reprise.Page[string, int]]("list-texts")
+	indexText  = reprise.NewActivity[string, reprise.None]("index-text")
+	announce   = reprise.NewActivity[int, reprise.None]("announce")
+	errBroken  = reprise.NewError("broken", "the document is broken")
 )
 
 // announced is the item for which the step after the batch acts.
 const announced = -1
 
 type job struct {
-	Tolerate               int
-	Child, Once, Again     bool
-	InSaga, Large, Endless bool
+	Tolerate           int
+	Child, Once, Again bool
+	InSaga, Large      bool
 }
 
 // world is a cluster, and the ledger of the effects outside it.
@@ -85,8 +84,6 @@ func (w *world) run(o *reprise.Orchestration, j job) (_ string, err error) {
 		each = indexOnce
 	case j.Again:
 		each = indexAgain
-	case j.Endless:
-		each = indexEndless
 	}
 	var saga reprise.Saga
 	defer saga.Compensate(o, &err)

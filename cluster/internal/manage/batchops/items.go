@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -117,7 +118,7 @@ func (f *pageFiller) add(ctx context.Context, ref api.InstanceRef, from cursor) 
 		if part.Status == history.Canceled || part.Status == history.Terminated { // the batch counts all that it has left undone
 			at.Unseen = 0
 		}
-		items, err := f.itemsOf(ctx, *part, f.retrying)
+		items, err := f.itemsOf(ctx, part.Ref, f.retrying)
 		if family.UnlessGone(err) != nil {
 			return fmt.Errorf("read the part %q: %w", part.Ref.ID, err)
 		}
@@ -209,22 +210,28 @@ func (r Reader) partsFrom(ctx context.Context, batch api.InstanceRef, from histo
 	}
 }
 
-// itemsOf returns the items of a part whose last try has failed, or else those that are being retried.
-func (r Reader) itemsOf(ctx context.Context, part api.Instance, retrying bool) (_ []*item, err error) {
-	if !part.Status.Ended() { // a list may not have all its causes
-		if part, err = r.Trees.Status(ctx, api.StatusRequest{Instance: part.Ref}); err != nil {
-			return nil, err
-		}
-	}
+// item is one that is not done. Its failure is nil while a try is open.
+type item struct {
+	api.FailedItem
+	first    int32 // its first decision
+	canceled bool  // by its part, so that is no failure of its own
+}
+
+// itemsOf returns the items of a part that have failed, or else those that are being retried.
+func (r Reader) itemsOf(ctx context.Context, part api.InstanceRef, retrying bool) ([]*item, error) {
 	if !retrying {
-		all, err := r.unfinished(ctx, part.Ref)
-		return slices.DeleteFunc(all, func(it *item) bool { return it.Failure == nil || it.backsOff(part.Causes) }), err
+		all, err := r.unfinished(ctx, part)
+		return slices.DeleteFunc(all, func(it *item) bool { return it.Failure == nil }), err
 	}
-	open, err := r.openItems(ctx, part)
+	in, err := r.Trees.Status(ctx, api.StatusRequest{Instance: part})
+	if err != nil {
+		return nil, err
+	}
+	open, err := r.openItems(ctx, in)
 	if open = slices.DeleteFunc(open, func(o openItem) bool { return len(o.failing) == 0 }); err != nil || len(open) == 0 {
 		return nil, err
 	}
-	all, err := r.unfinished(ctx, part.Ref)
+	all, err := r.unfinished(ctx, part)
 	return slices.DeleteFunc(all, func(it *item) bool {
 		i := slices.IndexFunc(open, func(o openItem) bool { return o.task == it.Task })
 		if i >= 0 {
@@ -233,4 +240,78 @@ func (r Reader) itemsOf(ctx context.Context, part api.Instance, retrying bool) (
 		}
 		return i < 0
 	}), err
+}
+
+// unfinished reads the history of a part, and returns the items that are not done, in the order of their starts.
+func (r Reader) unfinished(ctx context.Context, part api.InstanceRef) ([]*item, error) {
+	for {
+		t := tries{part: part.ID, byKey: make(map[string]*item), keys: make(map[int32]string)}
+		for req := (api.HistoryRequest{Instance: part}); ; {
+			page, err := r.Trees.History(ctx, req)
+			if err != nil {
+				return nil, err
+			}
+			if req.FromEpisode > 0 && page.Execution != t.execution { // it was rewound meanwhile
+				break
+			}
+			t.execution = page.Execution
+			for _, e := range page.Events {
+				t.note(e)
+			}
+			if req.FromEpisode = page.NextEpisode; page.NextEpisode == 0 {
+				return slices.SortedFunc(maps.Values(t.byKey), func(a, b *item) int { return cmp.Compare(a.first, b.first) }), nil
+			}
+		}
+	}
+}
+
+// tries follows the items through the history of a part.
+type tries struct {
+	part      history.InstanceID
+	execution history.ExecutionID
+	byKey     map[string]*item
+	keys      map[int32]string // by decision
+}
+
+func (t *tries) note(e history.Event) {
+	switch b := e.Body.(type) {
+	case *history.TaskScheduled:
+		t.start(e.ID, cmp.Or(b.Key.String(), fmt.Sprint(e.ID)), api.FailedItem{Name: b.Name, Input: api.Value(b.Input)})
+	case *history.SubOrchestrationInstanceCreated:
+		t.start(e.ID, string(b.Instance), api.FailedItem{Name: b.Name, Child: b.Instance, Input: api.Value(b.Input)})
+	case *history.TaskCompleted:
+		delete(t.byKey, t.keys[b.TaskID])
+	case *history.SubOrchestrationInstanceCompleted:
+		delete(t.byKey, t.keys[b.TaskID])
+	case *history.TaskFailed:
+		t.fail(b.TaskID, b.Failure, e.Time)
+	case *history.SubOrchestrationInstanceFailed:
+		t.fail(b.TaskID, b.Failure, e.Time)
+	case *history.TaskCancelRequested:
+		t.cancel(b.TaskID)
+	case *history.TaskCanceled:
+		t.cancel(b.TaskID)
+	case *history.SubOrchestrationInstanceCanceled:
+		t.cancel(b.TaskID)
+	}
+}
+
+func (t *tries) start(task int32, key string, first api.FailedItem) {
+	if t.keys[task] = key; t.byKey[key] == nil {
+		t.byKey[key] = &item{FailedItem: first, first: task}
+	}
+	it := t.byKey[key]
+	it.Part, it.Task, it.Failure, it.canceled = t.part, task, nil, false
+}
+
+func (t *tries) fail(task int32, f *history.Failure, at time.Time) {
+	if it := t.byKey[t.keys[task]]; it != nil && !it.canceled {
+		it.Failure, it.Time = cmp.Or(f, &history.Failure{}), at.UTC()
+	}
+}
+
+func (t *tries) cancel(task int32) {
+	if it := t.byKey[t.keys[task]]; it != nil {
+		it.canceled = true
+	}
 }

@@ -138,7 +138,7 @@ func (b *batch) count(item openItem) {
 func (r Reader) openItems(ctx context.Context, part api.Instance) (all []openItem, _ error) {
 	children, err := r.openChildren(ctx, part)
 	for _, c := range part.Causes {
-		if c.Task == nil || backsOffInCode(c) || c.Kind != history.WaitsForActivity && c.Kind != history.WaitsForChild && !isFailing(c) {
+		if c.Task == nil || c.Kind != history.WaitsForActivity && c.Kind != history.WaitsForChild && !isFailing(c) {
 			continue
 		}
 		item := openItem{task: *c.Task, failing: failingOf([]history.Cause{c}), owner: part.Ref}
@@ -147,17 +147,7 @@ func (r Reader) openItems(ctx context.Context, part api.Instance) (all []openIte
 		}
 		all = append(all, item)
 	}
-	if err != nil || !slices.ContainsFunc(part.Causes, backsOffInCode) {
-		return all, err
-	}
-	unfinished, err := r.unfinished(ctx, part.Ref)
-	for _, it := range unfinished {
-		if it.backsOff(part.Causes) && !slices.ContainsFunc(all, func(o openItem) bool { return o.task == it.Task }) {
-			c := history.Cause{Kind: history.WaitsForActivity, State: history.CodeBacksOff, Since: it.Time, Attempt: it.attempts + 1, LastFailure: it.Failure.Brief()}
-			all = append(all, openItem{task: it.Task, failing: []history.Cause{c}, owner: part.Ref})
-		}
-	}
-	return all, family.UnlessGone(err)
+	return all, err
 }
 
 // openChildren returns the children for which a run waits, unless they have just ended, or have not begun.

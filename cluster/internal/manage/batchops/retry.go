@@ -166,8 +166,9 @@ func (r Retrier) plan(ctx context.Context, in api.Instance, undone history.Undon
 				return p, err
 			}
 			if rewind.Refusal != "" {
-				command := shell.Join([]string{"reprise", "rewind", string(s.rewind.ID), "--dry-run"})
-				return plan{refusal: fmt.Sprintf("%q must be rewound, and that is refused. %s All choices are in: %s", s.rewind.ID, rewind.Refusal, command)}, nil
+				command := shell.Join([]string{"reprise", "rewind", string(s.rewind.ID)})
+				return plan{refusal: fmt.Sprintf("%q must be rewound, and that needs your decision. %s Give it to \"%s\", which also runs the failed items again; --dry-run lists all choices.",
+					s.rewind.ID, rewind.Refusal, command)}, nil
 			}
 		}
 		if s.rewind.ID != "" || s.raise || s.Retrying+s.later > 0 || len(s.wake) > 0 {
@@ -204,7 +205,7 @@ func (r Retrier) stepFor(ctx context.Context, b batch) (s step, err error) {
 		for _, item := range part.items {
 			wake(item.owner, item.failing)
 		}
-		failed, err := r.itemsOf(ctx, part.Instance, false)
+		failed, err := r.itemsOf(ctx, part.Ref, false)
 		if s.later += int64(len(failed)); family.UnlessGone(err) != nil {
 			return s, fmt.Errorf("read the part %q: %w", part.Ref.ID, err)
 		}

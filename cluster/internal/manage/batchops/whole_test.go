@@ -168,7 +168,7 @@ func TestItemsInTheirFirstAttemptsHaveNotFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{items: 16, broken: failing(errDown, 0, 1, 2, 3, 4, 5, 6)}
 		w.broken[7] = errBroken
-		w.start(t, importAll, job{Tolerate: 1, Endless: true})
+		w.start(t, importAll, job{Tolerate: 1, Again: true})
 		time.Sleep(time.Minute)
 		page, err := client.Do(t.Context(), w.c, api.ListFailedItems, api.FailedItemsParams{ID: "run", Retrying: true})
 		if b := w.batch(); err != nil || b.Retrying != 7 || b.Failed != 1 || len(page.Items) != 7 || page.Items[0].Attempt != 2 {
