@@ -109,7 +109,8 @@
 //
 // A run in a queue has a [Place] in its record, and asks the queue's owner by lane ([AskForPlace]). The entry that
 // ends the run sends the release. While the run waits to begin, a [PlaceTimer] stands for its deadline.
-// setup.go has the first turn of a run whose start lacks the queue that its orchestrator declares.
+// setup.go has the first turn of a run whose start lacks the queue that its orchestrator declares. placecheck.go gives
+// that queue to a run that has no such turn ahead.
 //
 // # Streams
 //

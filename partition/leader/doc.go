@@ -52,7 +52,7 @@
 //   - Requests to entities: signals.go, entitycalls.go, entityreads.go, entitydetail.go
 //   - Messages between instances: lanes.go, outlane.go, inlane.go, locallane.go, delivery.go, trimlanes.go
 //   - Queues: places.go, idleplaces.go, tentative.go, queueowners.go, queuerequests.go
-//   - What an orchestrator declares for its starts: setup.go, declaredqueues.go
+//   - What an orchestrator declares for its starts: setup.go, placecheck.go, declaredqueues.go
 //   - Asking a limiter: permits.go, permitqueues.go, permitdemands.go, permitgrants.go, permitreports.go, permitstandby.go
 //   - Owning a limiter: limiters.go, limitergrants.go, limiterturns.go, limiterstandby.go, limitersweep.go,
 //     limiterrequests.go

@@ -308,8 +308,9 @@ func misplaced(rec *partition.Record) string {
 	return ""
 }
 
-// passed returns a run that has overtaken one whose key is not known, or "". A run that was started before its partition
-// knew of the queue has its creation time as its age, and other orchestrators may have passed it then.
+// passed returns a run of the same orchestrator that has overtaken one whose key is not known, or "". Other orchestrators
+// may pass after [history.KeyPatience]. A run that was started before its partition knew of the queue has its creation
+// time as its age, and may have been passed then.
 func (w *placeWatch) passed(earlier *partition.Record) history.InstanceID {
 	p := earlier.Place
 	if !earlier.HasPlace() || p.Age == 0 || int64(p.Age) == earlier.Created.UnixNano() {
@@ -317,7 +318,7 @@ func (w *placeWatch) passed(earlier *partition.Record) history.InstanceID {
 	}
 	for _, r := range w.reports {
 		for id, rec := range r.runs {
-			if rec.HasPlace() && !rec.Place.LacksKey() && rec.Place.Entry.Queue == p.Entry.Queue && rec.Place.Age > p.Age {
+			if rec.HasPlace() && !rec.Place.LacksKey() && rec.Name == earlier.Name && rec.Place.Entry.Queue == p.Entry.Queue && rec.Place.Age > p.Age {
 				return id
 			}
 		}
