@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/patches"
 )
@@ -117,4 +118,12 @@ func (w *WaitGroup) oldWait(o *Orchestration) error {
 		o.wait(func() bool { return !w.cleansUp() })
 	}
 	return err
+}
+
+// editionOf returns what a new run records. No release with the old rules had batches, so no test gives them to one.
+func (r *Registry) editionOf(orchestrator string) int {
+	if builtin.IsOfBatch(orchestrator) {
+		return patches.NewestEdition
+	}
+	return r.edition
 }

@@ -95,7 +95,7 @@ type running struct {
 }
 
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
-	h.Rules().BeginEdition(r.edition)
+	h.Rules().BeginEdition(r.editionOf(h.Started().Name))
 	started := h.Started()
 	root := newScope(nil, nil)
 	codec := &codecs.Scope{Codec: decryptingOnce(r.codec), Execution: h, Custom: isCustom(r.codec), Limit: h.Rules().PayloadLimit()}

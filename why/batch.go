@@ -23,6 +23,10 @@ func (a *Answer) noteBatches(to advisor, f Facts) {
 		if b.Status == history.Completed {
 			continue
 		}
+		if b.Status == history.Running && b.Item == "" { // only then has it shown no progress in its first turn
+			a.Sentences = append(a.Sentences, "The batch begins when the cluster has format level 8. Finish the upgrade for that.")
+			continue
+		}
 		a.Sentences = append(a.Sentences, fmt.Sprintf("The batch %q has %s.", b.Title(), b.Counts()))
 		if b.Stopped && (!b.AllListed || b.Ended() < b.Listed) {
 			a.Sentences = append(a.Sentences, stoppedText(b))
