@@ -181,7 +181,7 @@ func (r *Registry) declare(b binding, d *declaration, fn function[*Orchestration
 			}
 		})
 		if err != nil {
-			return s, FailureOf(o.codec, NonRetryable(fmt.Errorf("orchestration %q was not started: %w", b.name, err)))
+			return s, FailureOf(o.codec, NonRetryable(fmt.Errorf("orchestration %q cannot run: %w", b.name, err)))
 		}
 		return s, nil
 	}

@@ -40,7 +40,8 @@ func (in *foundRows) checkPlace(events []history.Event, inbox []*InboxMessage) {
 	if want == PlaceReturning && p.Decision != decision {
 		in.bad("decision %d waits for a place, the record says %d", decision, p.Decision)
 	}
-	if needs := p.State == PlaceAsked && rec.Status == history.Pending && !rec.Deadline.IsZero(); needs == p.Until.IsZero() {
+	begins := rec.Status == history.Pending || rec.isSetUp && rec.JustContinued() && !p.Until.IsZero() // see askForNewPlace
+	if needs := p.State == PlaceAsked && begins && !rec.Deadline.IsZero(); needs == p.Until.IsZero() {
 		in.bad("needs a timer for its deadline while it waits for a place: %t, the record says %t", needs, !needs)
 	}
 }

@@ -109,9 +109,10 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	if fx.Continued[0].Event.Extra, err = NextGeneration(s, t.Secret, a, next, r); err != nil {
 		return err
 	}
+	canceled := !r.CancelRequested.IsZero()
 	*r = *next
 	if t.NewPlace {
-		askForNewPlace(s, a, r, fx)
+		askForNewPlace(s, a, r, canceled, fx)
 	} else {
 		carryPlace(a, r, fx)
 	}

@@ -36,7 +36,7 @@ func WhyNotQueued(a Address, r *Record) *history.Failure {
 	}
 	if r.Parent != nil && strings.Contains("\x00"+r.Parent.Places, "\x00"+e.Queue+"\x00") {
 		return &history.Failure{Type: history.FailureOwnPlace, NonRetriable: true, Message: fmt.Sprintf(
-			"orchestration %q was not started: an orchestration that waits for it is in queue %q too; use another queue", a.ID, e.Queue)}
+			"orchestration %q cannot run: an orchestration that waits for it is in queue %q too; use another queue", a.ID, e.Queue)}
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ type Place struct {
 	Decision int32
 	// Since is when the run asked, while it waits.
 	Since time.Time
-	// Until is the deadline of a run that waits and has not begun. A [PlaceTimer] is armed for it. Zero: none.
+	// Until is the deadline of a run that waits before its execution has begun. A [PlaceTimer] is armed for it. Zero: none.
 	Until time.Time
 	// Rewound is set while the run waits after a rewind, which had the Reason. Its children need both.
 	Rewound bool
@@ -216,7 +216,7 @@ func EnterQueue(s Store, a Address, r *Record, answer *history.QueueMessage, now
 	return fx
 }
 
-// armDeadline arms the deadline of a run that has not begun. Later, its code has a timer for that.
+// armDeadline arms the deadline of an execution that has not begun. Later, its code has a timer for that.
 func armDeadline(s Store, a Address, r *Record, fx *Effects) {
 	if !r.Deadline.IsZero() {
 		r.Place.Until = rows.NormalTime(r.Deadline)

@@ -21,10 +21,12 @@ func MayRunCode(r *Record) bool {
 	return !r.IsHeld() || r.NeedsCheck() && !r.IsParked() && !r.IsSuspended()
 }
 
-// awaitCheck lets a run wait for a check if it is not in its declared queue, and reports whether it does. It has no ticket meanwhile.
+// awaitCheck lets a run wait for a check, and reports whether it does. It has no ticket meanwhile. A run needs none if
+// its history has begun in the declared queue. Before the first turn, its place may be that of the previous input.
 func (w *rewinding) awaitCheck() bool {
 	r, old := w.r, cmp.Or(w.r.Place, &Place{Ticket: history.Ticket{Run: w.r.StartedAs()}})
-	if w.declaredQueue == "" || old.Entry.Queue == w.declaredQueue && !old.LacksKey() || isBeforeFirstTurn(r) || r.Worker != nil {
+	inQueue := old.Entry.Queue == w.declaredQueue && !old.LacksKey()
+	if w.declaredQueue == "" || inQueue && r.Episodes > 0 || isBeforeFirstTurn(r) || r.Worker != nil {
 		return false
 	}
 	if state, _ := placeAtCut(w.Plan); state != PlaceHeld || old.Has(old.Ticket) && !old.LacksKey() { // its code or an owner counts on the old queue
@@ -33,6 +35,9 @@ func (w *rewinding) awaitCheck() bool {
 	r.Place = &Place{
 		Entry: history.QueueEntry{Queue: w.declaredQueue, Key: history.UnknownKey}, Ticket: old.Ticket, State: PlaceAsked,
 		Since: w.now, Rewound: !w.forked, Reason: w.reason, Unchecked: true,
+	}
+	if inQueue {
+		r.Place.Age = old.Age
 	}
 	return true
 }

@@ -75,10 +75,11 @@ func ChangePlace(s Store, a Address, r *Record, to *history.QueueEntry, lastTick
 	return release
 }
 
-// askForNewPlace makes the ask that follows [ChangePlace].
-func askForNewPlace(s Store, a Address, r *Record, fx *Effects) {
+// askForNewPlace makes the ask that follows [ChangePlace]. A run that was canceled waits beyond its deadline, because
+// its code needs the place to clean up.
+func askForNewPlace(s Store, a Address, r *Record, canceled bool, fx *Effects) {
 	m, pending := ask(a, r, PlaceAsked, r.Updated, fx), r.Status == history.Pending
-	if m.OldLimits, m.MayRefuse, m.Again = false, pending, !pending && !r.isSetUp; pending {
+	if m.OldLimits, m.MayRefuse, m.Again = false, pending, !pending && !r.isSetUp; pending || r.isSetUp && !canceled {
 		armDeadline(s, a, r, fx)
 	}
 }

@@ -59,9 +59,12 @@ func hasUnwrittenCancel(in *loadedInstance) bool {
 	return slices.ContainsFunc(in.messages, unwritten) || in.job != nil && slices.ContainsFunc(in.job.messages, unwritten)
 }
 
-// canceledByServer returns the end of an instance that was canceled before it began.
+// canceledByServer returns the end of an instance that was canceled before its execution began.
 func canceledByServer(in *loadedInstance, reason string) *history.ExecutionCompleted {
-	text := fmt.Sprintf("orchestration %q was canceled before it began", in.ref.ID)
+	text := fmt.Sprintf("orchestration %q was canceled", in.ref.ID)
+	if in.record.Status == history.Pending {
+		text += " before it began"
+	}
 	if reason != "" {
 		text += ": " + reason
 	}

@@ -115,9 +115,19 @@ func (ep placeChecks) applyCheck(in *loadedInstance, computed history.Episode) e
 		} else if why != nil {
 			return ep.endByServer(in, &history.ExecutionCompleted{Status: history.Failed, Failure: why}, nil)
 		}
-		if to = s.Queue; to != nil {
-			lastTicket = ep.lanes.lastTicket(in.ref.Hub, to.Queue)
+		to = s.Queue
+	}
+	if to == nil && in.record.Place.LacksKey() { // the declaration is gone, and the code counts on the queue of its start
+		start, err := ep.startForCheck(in)
+		if err != nil {
+			return err
 		}
+		if own := start.Body.(*history.ExecutionStarted).Queue; own != nil && !own.LacksKey() {
+			to = own.WithoutLimits()
+		}
+	}
+	if to != nil {
+		lastTicket = ep.lanes.lastTicket(in.ref.Hub, to.Queue)
 	}
 	ep.tellLostPriority(in, to)
 	fx, err := partition.ApplyCheck(&ep.state, in.addr, in.record, to, computed.Tags, lastTicket, ep.now)

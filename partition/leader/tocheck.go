@@ -13,8 +13,11 @@ func (ac *activities) listOpen(in *loadedInstance, t partition.Turn, taken []*me
 		return nil
 	}
 	t.Messages, t.Waiting = inboxMessages(taken), inboxMessages(in.messages)
+	// Nothing has run since a rewind or a fork that still waits for its place. The rows tell of the tries before.
+	p := in.record.Place
+	held := in.record.AwaitsPlace() && (p.Rewound || p.Unchecked) && ac.knowsAllOf(in)
 	return partition.ListOpenActivities(&ac.state, in.addr, in.record, t, func(id int32, row *partition.Activity) bool {
-		return ac.notes.neverBegan(cmp.Or(in.attempts[id], ac.newAttempt(in, id, row)))
+		return held && !row.MayHaveActed || ac.notes.neverBegan(cmp.Or(in.attempts[id], ac.newAttempt(in, id, row)))
 	})
 }
 

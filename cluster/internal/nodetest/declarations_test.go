@@ -158,8 +158,93 @@ func TestEachExecutionGetsTheDeclaredPlace(t *testing.T) {
 			t.Errorf("a is %v with key %q and tags %v", in.Status, in.QueueKey, in.Tags)
 		}
 		o.next("a\nb", "a")
-		if err := o.via("ab").Outcome(o.status("a")); err == nil || !strings.Contains(err.Error(), "invalid place") {
+		if err := o.via("ab").Outcome(o.status("a")); err == nil || !strings.Contains(err.Error(), "cannot run: the input gives an invalid place") {
 			t.Errorf("an invalid key has led to %v", err)
+		}
+	})
+}
+
+func TestRewindAfterAFailedContinueGetsTheNewPlace(t *testing.T) {
+	for _, later := range []string{"repaired", "removed"} {
+		t.Run(later, func(t *testing.T) {
+			inOffice(t, (*testCluster).three, func(o *office) {
+				worker := o.hireForRounds("broken", bareRound.InQueue(documents, func(customer string) reprise.Place {
+					return reprise.Place{Key: strings.ReplaceAll(customer, "initech", "a\nb")}
+				}))
+				o.start(bareRound, "acme", "a")
+				o.begins("a")
+				o.next("initech", "a")
+				worker.stop()
+				worker = o.hireForRounds("repaired", round)
+				o.start(round, "initech", "b", "c", "d")
+				o.begins("b", "c", "d")
+				if later == "removed" {
+					worker.stop()
+				}
+				o.must(o.via("ab").Rewind(o.within(time.Minute), "a", ""))
+				if later == "removed" {
+					o.hireForRounds("rollback", bareRound)
+					if o.begins("a"); o.status("a").QueueKey != "acme" {
+						t.Error("a has left the queue of its start")
+					}
+					return
+				}
+				o.begins()
+				if in := o.status("a"); in.QueueKey != "initech" || in.Tags["customer"] != "initech" {
+					t.Errorf("a has key %q and tags %v", in.QueueKey, in.Tags)
+				}
+				o.next("", "b")
+				o.begins("a")
+			})
+		})
+	}
+}
+
+func TestDeadlineEndsTheWaitForAnotherKey(t *testing.T) {
+	inOffice(t, (*testCluster).three, func(o *office) {
+		o.hireForRounds("rounds", round)
+		o.start(round, "initech", "b", "c", "d")
+		_, err := client.Run(o.within(time.Minute), o.via("ab"), round, "acme", client.WithID("a"), client.WithTimeout(time.Minute))
+		o.must(err)
+		o.begins("a", "b", "c", "d")
+		o.next("initech", "a")
+		o.kill("c")
+		pass(time.Minute)
+		in := o.status("a")
+		if in.Status != history.Canceled || !strings.Contains(in.Failure.Message, `"a" was canceled: its deadline has passed`) || in.Failure.NotBegun() {
+			t.Errorf("a is %v: %v", in.Status, in.Failure)
+		}
+	})
+}
+
+func TestRunThatFailsItsCheckListsOnlyUnclearSteps(t *testing.T) {
+	inOffice(t, (*testCluster).three, func(o *office) {
+		work := reprise.NewActivity[string, reprise.None]("work")
+		hire := func(name string, d reprise.Orchestrator[string, reprise.None]) *testGoWorker {
+			r := reprise.NewRegistry()
+			reprise.Bind(r, work, func(ctx context.Context, id string) (none reprise.None, _ error) {
+				if o.note(history.InstanceID(id)); id == "open" {
+					<-ctx.Done()
+				}
+				return none, reprise.NonRetryable(errors.New("down"))
+			})
+			reprise.Bind(r, d, func(x *reprise.Orchestration, id string) (reprise.None, error) { return work.Call(x, id) })
+			return o.goWorker(name, "a", r, func(c *goworker.Config) { c.Program = name })
+		}
+		worker := hire("old", bareRound)
+		o.start(bareRound, "failed", "failed")
+		o.start(bareRound, "open", "open")
+		o.begins("failed", "open")
+		o.must(o.via("ab").Terminate(o.within(time.Minute), "open", nil))
+		worker.stop()
+		hire("new", bareRound.InQueue(documents, func(string) reprise.Place { return reprise.Place{Key: "a\nb"} }))
+		pass(time.Second)
+		for id, want := range map[history.InstanceID]int{"failed": 0, "open": 1} {
+			o.must(o.via("ab").RewindWith(o.within(time.Minute), id, client.RewindOptions{Undone: history.Undone("").AllowRepeats()}))
+			o.begins()
+			if in := o.status(id); in.Status != history.Failed || !strings.Contains(in.Failure.Message, "invalid place") || len(in.ToCheck) != want {
+				t.Errorf("%s is %v with %v to check: %v", id, in.Status, in.ToCheck, in.Failure)
+			}
 		}
 	})
 }
@@ -231,8 +316,15 @@ func TestSlowKeyStepsAside(t *testing.T) {
 }
 
 func TestDeclarationWinsOverAnOlderRelease(t *testing.T) {
+	t.Run("without one", func(t *testing.T) { testDeclarationWinsOver(t, bareDocument) })
+	t.Run("with tags", func(t *testing.T) {
+		testDeclarationWinsOver(t, bareDocument.WithTags(func(c string) map[string]string { return map[string]string{"customer": c} }))
+	})
+}
+
+func testDeclarationWinsOver(t *testing.T, old reprise.Orchestrator[string, reprise.None]) {
 	inOffice(t, (*testCluster).three, func(o *office) {
-		o.hire("old", bareDocument)
+		o.hire("old", old)
 		worker := o.hire("new", document)
 		pass(time.Second)
 		var ids []history.InstanceID

@@ -22,13 +22,21 @@ func (h Host) declared(work history.Work) (queue string, declares bool) {
 	return queue, declares
 }
 
-// declarersOf splits the releases that take some work by whether they have a declaration for it.
+// declarersOf splits the releases that take some work by whether they have a declaration for it. If any declares
+// a queue, tags alone do not count.
 func (x *Index) declarersOf(work history.Work) (declaring, others []Host) {
 	present, _ := x.hostsFor(work, 0)
 	if c := x.canaryOf(work.Hub); c.IsSet() {
 		if _, rest := split(present, func(h Host) bool { return h.program == c.Release }); len(rest) > 0 {
 			present = rest
 		}
+	}
+	hasQueue := func(h Host) bool {
+		queue, _ := h.declared(work)
+		return queue != ""
+	}
+	if slices.ContainsFunc(present, hasQueue) {
+		return split(present, hasQueue)
 	}
 	return split(present, func(h Host) bool {
 		_, declares := h.declared(work)
