@@ -91,6 +91,14 @@ func (a *activity) start(o *Orchestration, in any, inType, outType reflect.Type,
 			Name: name, Input: input, Retry: options.retries.policy, Timeout: options.timeout, Options: options.taskOptions(), Tags: maps.Clone(tags),
 			Key: options.key,
 		}
+		if saved, tell := options.progress, settled; saved != nil {
+			task.Progress, settled = *saved, func(p *engine.Promise) {
+				if p.Progress != nil {
+					*saved = p.Progress
+				}
+				tell(p)
+			}
+		}
 		if f.unlisted() {
 			o.h.Checklist().Unlist(task)
 		}
@@ -189,7 +197,8 @@ type activityOptions struct {
 	use      limiterOptions
 	local    bool
 	noEffect bool
-	key      history.StepKey // zero: the engine derives it
+	key      history.StepKey  // zero: the engine derives it
+	progress *history.Payload // if set, the call begins with it, and leaves its own there
 	err      error
 }
 

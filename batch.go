@@ -30,7 +30,7 @@ type Page[Item, Cursor any] struct {
 // returns a *[BatchError]. "reprise batch retry" runs the failed items again, with their old idempotency keys, and goes
 // on with the list. It also repairs failures that were tolerated.
 //
-// An activity whose retries have no end is set aside after three attempts, and gets the further ones after the other items.
+// An activity whose retries have no end is set aside after three attempts, and gets further ones after the other items.
 //
 // For the orchestrator, the batch is one sub-orchestration. Except for their time limits, it keeps the options that the
 // activities have now, which must not include [RetryWith]. The codec must store JSON, as the default one and package encryption do.

@@ -19,7 +19,7 @@ import (
 // time. Then it gives the others back. And when it has no more to begin, it reports the slots that fall free.
 //
 // An activity would keep its slot while the leader retries it, and a few bad items would take all. So if its retries have
-// no end, the part allows only the first attempts, and then sets it aside. The batch asks for the rest later.
+// no end, the part allows only a few attempts, and then sets it aside. The batch asks for further rounds later.
 
 var partReports = Event[partReport]{event{"reprise.batch-report", `event "reprise.batch-report"`}}
 
@@ -32,8 +32,8 @@ const (
 	partLease = 10 * time.Second
 	// slotLinger is how long a free slot waits for others, so that few messages and few parts are needed.
 	slotLinger = 250 * time.Millisecond
-	// eagerAttempts is after how many attempts an item is set aside.
-	eagerAttempts = 3
+	// firstRound is after how many attempts an item is set aside. Each further round has one more, and so lasts longer.
+	firstRound = 3
 )
 
 type partInput struct {
@@ -97,8 +97,9 @@ type partItem struct {
 	index int
 	// last is its last try that has failed, and unclear the last one that a person was asked to check.
 	last, unclear *future
-	// patient is set if it was set aside, and now gets all its attempts.
-	patient bool
+	// setAside counts how often it was set aside since the last retry. progress is what its attempts have saved.
+	setAside int
+	progress history.Payload
 }
 
 func runPart(o *Orchestration, in partInput) (_ partReport, err error) {
@@ -122,6 +123,7 @@ func runPart(o *Orchestration, in partInput) (_ partReport, err error) {
 			}
 			return p.nextReport(), nil
 		} else if err == nil {
+			p.showAside()
 			var rewind engine.Rewind
 			if rewind, retry, err = p.awaitRetry(); retry {
 				p.takeUp(rewind)
@@ -170,6 +172,9 @@ func (p *batchPart) run() error {
 func (p *batchPart) nextReport() partReport {
 	p.report.Number++
 	p.report.Failed, p.report.Aside = len(p.failed), len(p.aside)
+	for _, item := range p.todo {
+		p.report.Aside += min(item.setAside, 1)
+	}
 	p.report.Slots, p.untold = min(p.Slots, p.running+len(p.todo)), false
 	return p.report
 }
@@ -178,25 +183,32 @@ func (p *batchPart) begin(item *partItem) {
 	p.running++
 	p.start(func() *future { return p.try(item) }, func(f *future, err error) {
 		p.running, p.untold = p.running-1, true
+		if item.unclear != nil && (err == nil || f.check != nil) {
+			item.unclear.withdrawCheck()
+		}
+		if f.check != nil {
+			item.unclear = f
+		}
 		switch {
 		case err == nil:
-			if p.report.Done++; item.unclear != nil {
-				item.unclear.withdrawCheck()
-			}
+			p.report.Done++
 		case f.aborted:
 		case p.givesWay(item, err):
-			f.withdrawCheck() // its further attempts will tell
-			p.aside = append(p.aside, item)
+			item.setAside, p.aside = item.setAside+1, append(p.aside, item)
 		default:
-			if item.last, p.failed = f, append(p.failed, item); f.check != nil {
-				if item.unclear != nil {
-					item.unclear.withdrawCheck()
-				}
-				item.unclear = f
-			}
+			item.last, p.failed = f, append(p.failed, item)
 			p.report.Cause = history.Shorten(err.Error(), maxCauseBytes)
 		}
 	})
+}
+
+// showAside gives the part a custom status while it has items that are set aside. Retention then keeps it.
+func (p *batchPart) showAside() {
+	var status history.Payload
+	if len(p.aside) > 0 {
+		status = fmt.Appendf(nil, `{"setAside":%d}`, len(p.aside))
+	}
+	p.o.h.SetCustomStatus(status)
 }
 
 // maxCauseBytes bounds the text of an error that a batch passes on.
@@ -211,7 +223,7 @@ func (p *batchPart) try(item *partItem) *future {
 	key := history.StepKey(hash.Sum(nil))
 	if p.activity != nil {
 		opt := activityOption(func(s *activityOptions) {
-			s.key, s.retries.policy = key, cmp.Or(p.firstAttempts(item), s.retries.policy)
+			s.key, s.progress, s.retries.policy = key, &item.progress, cmp.Or(p.round(item), s.retries.policy)
 		})
 		return p.activity.start(p.o, input, anyJSON, anyJSON, []ActivityOption{opt})
 	}
@@ -226,18 +238,18 @@ func (p *batchPart) try(item *partItem) *future {
 	return orchestrator{name: p.Step.Name, version: p.Step.Version}.start(p.o, input, anyJSON, []ChildOption{id})
 }
 
-// firstAttempts returns the retries of an item that may be set aside, or else nil.
-func (p *batchPart) firstAttempts(item *partItem) *history.RetryPolicy {
-	if p.activity == nil || item.patient || p.activity.options.task.ScheduleToClose > 0 || p.activity.options.task.AtMostOnce {
+// round returns the retries after which an item is set aside; nil if it never is.
+func (p *batchPart) round(item *partItem) *history.RetryPolicy {
+	if p.activity == nil || p.activity.options.task.ScheduleToClose > 0 || p.activity.options.task.AtMostOnce {
 		return nil
 	}
-	return p.activity.options.retries.policy.CutShort(eagerAttempts)
+	return p.activity.options.retries.policy.CutShort(firstRound + item.setAside)
 }
 
-// givesWay reports whether an item has failed only because it had no more than its first attempts.
+// givesWay reports whether an item has failed only because its round is over.
 func (p *batchPart) givesWay(item *partItem, err error) bool {
 	last, ok := errors.AsType[*RemoteError](err)
-	if !ok || p.firstAttempts(item) == nil {
+	if !ok || p.round(item) == nil {
 		return false
 	}
 	_, again := p.activity.options.retries.policy.Next(1, time.Time{}, time.Time{}, last.failure)
@@ -246,15 +258,19 @@ func (p *batchPart) givesWay(item *partItem, err error) bool {
 
 // takeUp plans the next try of the items that a rewind asks for. One that is not from the batch means all.
 func (p *batchPart) takeUp(rewind engine.Rewind) {
-	again, patient := p.aside, false
+	again, onlyAside := p.aside, false
 	if how := rewind.Adoption; how != nil {
-		p.Slots, patient = how.Slots, how.OnlyAside
+		p.Slots, onlyAside = how.Slots, how.OnlyAside
 	}
-	if p.aside, p.undone = nil, rewind.Undone; !patient {
+	p.aside, p.undone, p.untold = nil, rewind.Undone, true
+	if p.showAside(); !onlyAside {
 		again, p.failed = append(p.failed, again...), nil
 	}
 	for _, item := range again {
-		if item.patient = patient; p.needsConsent(item) && !p.undone.AllowsRepeats() {
+		if !onlyAside {
+			item.setAside = 0
+		}
+		if p.needsConsent(item) && !p.undone.AllowsRepeats() {
 			p.failed = append(p.failed, item)
 		} else {
 			p.todo = append(p.todo, item)

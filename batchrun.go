@@ -273,8 +273,9 @@ func (b *batch) mayGetItemsBack() bool {
 }
 
 func (b *batch) rewindPart(p *partState, how history.Adoption) {
-	b.Progress.SetAside -= int64(p.Aside)
-	how.Rewinds, p.Aside, p.Slots, p.Number = true, 0, how.Slots, 0 // the rewind may take a report back
+	begin := min(p.Aside, how.Slots)
+	b.Progress.SetAside -= int64(begin)
+	how.Rewinds, p.Aside, p.Slots, p.Number = true, p.Aside-begin, how.Slots, 0 // the rewind may take a report back
 	b.startPart(p, partInput{}, adopting(p.Part, how))
 }
 
@@ -336,13 +337,17 @@ func (b *batch) count(p *partState, r partReport) {
 
 func (b *batch) partEnded(p *partState, f *future, err error) {
 	r, err := valueOf[partReport](f, err)
-	if failed, ok := errors.AsType[*partError](err); ok {
+	failed, reported := errors.AsType[*partError](err)
+	if reported {
 		r = failed.Report
 	} else if err != nil && !f.aborted {
 		b.ItemError = history.Shorten(fmt.Sprintf("its part %q has ended without a report: %v", p.Part, err), maxCauseBytes)
 	}
 	b.take(p, r)
-	if r = p.partReport; b.o.scope.err == nil { // also if somebody has ended the part by hand
+	if r = p.partReport; b.o.scope.err == nil {
+		if !reported || errors.Is(err, ErrCanceled) { // somebody has ended the part by hand, so only a retry takes it up
+			r.Aside = 0
+		}
 		r.Failed = r.Kept - r.Done - r.Aside
 	}
 	r.Slots = 0

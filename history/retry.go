@@ -47,7 +47,7 @@ func (p *RetryPolicy) Next(attempt int, first, now time.Time, f *Failure) (next 
 		return nextByDefault(attempt, now, f)
 	}
 	if p == nil || attempt >= p.MaxAttempts || f.NonRetriable || slices.Contains(p.NonRetryable, f.Code) && f.Code != "" ||
-		slices.Contains(p.NonRetryable, anyAnswer) && !f.IsTrouble() {
+		p.RepeatsTrouble() && !f.IsTrouble() {
 		return time.Time{}, false
 	}
 	next = now.Add(cmp.Or(f.RetryAfter(), p.interval(attempt)))

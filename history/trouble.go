@@ -73,6 +73,11 @@ func (p *RetryPolicy) AwaitsRepair() bool { return p != nil && p.MaxAttempts < 0
 // anyAnswer is in the NonRetryable of a policy that repeats only trouble. It needs format level 8.
 const anyAnswer = "reprise.any_answer"
 
+// RepeatsTrouble reports whether p is [DefaultRetry], or that cut short. It returns false for nil.
+func (p *RetryPolicy) RepeatsTrouble() bool {
+	return p.IsDefault() || p != nil && slices.Contains(p.NonRetryable, anyAnswer)
+}
+
 // CutShort returns a policy that follows p for some attempts, and then gives up. It returns nil if p gives up by itself.
 func (p *RetryPolicy) CutShort(attempts int) (short *RetryPolicy) {
 	switch {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batches"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -15,8 +16,11 @@ import (
 
 var unreadWait = history.Wait{Kind: history.WaitsForUnread}
 
-// IsKept reports whether the run has ended, and retention must leave it to a person.
-func (r *Record) IsKept() bool { return r.keepsUnread || r.KeptForCheck() }
+// IsKept reports whether the run has ended, and retention must leave it to a person, or to its batch. A part has a custom
+// status only while items of it are set aside.
+func (r *Record) IsKept() bool {
+	return r.keepsUnread || r.KeptForCheck() || r.Status == history.Failed && r.CustomStatus != 0 && builtin.IsPart(r.Name)
+}
 
 // HasUnread reports whether the run has ended with events that its code has not taken, or has skipped.
 func (r *Record) HasUnread() bool {

@@ -4,6 +4,7 @@ package reprisetest_test
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -32,7 +34,7 @@ func TestItemsInTroubleStallNoOthers(t *testing.T) {
 					time.Sleep(5 * time.Minute)
 					all, err := s.c.Batches(t.Context(), "all")
 					mustSucceed(t, err)
-					if b := all[0]; s.doneSoFar() != 570 || b.Done != 570 || b.Failed != 0 || b.Retrying != 4 || b.SetAside == 0 || b.Rate != 0 {
+					if b := all[0]; s.doneSoFar() != 570 || b.Done != 570 || b.Failed != 0 || b.Running+b.Retrying+b.SetAside != 30 || b.SetAside < 26 || b.Rate != 0 {
 						t.Fatalf("%d items are done, and the progress is %+v", s.doneSoFar(), b)
 					}
 					if s.mend(); byOperator {
@@ -114,5 +116,61 @@ func TestBatchRetryFollowsTheRelease(t *testing.T) {
 		if report, err := client.Attach(c, scanAll, "all").Result(t.Context()); err != nil || report.Done != 60 {
 			t.Errorf("the batch has ended with %+v, %v", report, err)
 		}
+	})
+}
+
+// One item recovers behind two that never do. It resumes from its progress. The outcome of one
+// that is refused in the end stays unknown.
+func TestItemsThatAreSetAsideTakeTurns(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		const recovers, refused = 2, 3
+		var attempts [4]atomic.Int32
+		var resumedAt atomic.Int32
+		r, s := reprise.NewRegistry(), &scanning{count: 300, t: t}
+		reprise.Bind(r, listScans, func(_ context.Context, from int) (reprise.Page[int, int], error) { return s.page(from), nil })
+		reprise.Bind(r, scanOne, reprise.NoOutput(func(ctx context.Context, item int) error {
+			if item > refused {
+				time.Sleep(time.Second)
+				return nil
+			}
+			at, err := reprise.Progress[int32](ctx)
+			switch n := attempts[item].Add(1); {
+			case item == recovers && n > 4:
+				resumedAt.Store(at)
+				return err
+			case item == refused && n > 3:
+				return reprise.NewError("torn", "it is torn")
+			}
+			return errors.Join(errors.New("the connection was reset"), err, reprise.Heartbeat(ctx, at+1))
+		}))
+		reprise.Bind(r, scanAll, func(o *reprise.Orchestration, _ reprise.None) (reprise.BatchReport, error) {
+			return reprise.Batch(o, listScans, scanOne, 2, reprise.Tolerate(1))
+		})
+		s.c = start(t, r, reprisetest.Patience(time.Hour)).Client()
+		_, err := client.Run(t.Context(), s.c, scanAll, reprise.None{}, client.WithID("all"))
+		mustSucceed(t, err)
+		time.Sleep(10 * time.Minute)
+		if _, p := s.batch(); p.Done != 297 || p.Failed != 1 || resumedAt.Load() != 4 {
+			t.Errorf("the progress is %+v, and the item has resumed at %d", p, resumedAt.Load())
+		}
+		toCheck := 0
+		for _, in := range s.runs(client.Filter{WaitsFor: "check"}) {
+			toCheck += len(in.ToCheck)
+		}
+		if toCheck != 3 {
+			t.Errorf("%d steps are to check; want those of the three items that are not done", toCheck)
+		}
+	})
+}
+
+func TestRetentionKeepsItemsThatAreSetAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &scanning{count: 200, limit: 2, each: scanWith(reprise.NoEffect()), broken: setOf(1), trouble: true}
+		s.takes = func(int) time.Duration { return 2 * time.Second }
+		s.start(t, startInNode)
+		mustSucceed(t, s.c.SetTaskHub(t.Context(), "default", &history.HubSettings{Retain: history.Retention{Failed: 10 * time.Second}}))
+		time.Sleep(time.Minute)
+		s.mend()
+		s.wantReport(200, 0)
 	})
 }

@@ -224,7 +224,7 @@ groups:
       - alert: RepriseOrchestrationsFail
         expr: |
           (sum by (cluster_id, name) (
-            increase(reprise_orchestration_seconds_count{outcome="failed"}[10m])
+            increase(reprise_orchestration_seconds_count{outcome="failed",name!~"reprise.batch-part:.*"}[10m])
             * on (job, instance) group_left (cluster_id) reprise_node_info) >= 5)
           / sum by (cluster_id, name) (
             increase(reprise_orchestration_seconds_count{outcome=~"completed|failed"}[10m])

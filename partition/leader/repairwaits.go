@@ -39,7 +39,7 @@ func (ac *activities) beginDefaultBackOff(a *attempt, next time.Time, f *history
 
 // inLongBackOff reports whether beginDefaultBackOff has noted the programs for the present wait.
 func (ac *activities) inLongBackOff(row *partition.Activity) bool {
-	return len(row.Losses.Programs) > 0 && !row.Losses.Any() && row.Retry.IsDefault() && row.NextAttempt.After(ac.now)
+	return len(row.Losses.Programs) > 0 && !row.Losses.Any() && row.Retry.RepeatsTrouble() && row.NextAttempt.After(ac.now)
 }
 
 func (ac *activities) programsOf(hub history.TaskHub, row *partition.Activity) []string {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -150,7 +151,7 @@ func (ac *activities) retry(a *attempt, f *history.Failure) bool {
 	}
 	if next.Equal(history.UntilRepair) {
 		ac.beginRepairWait(a)
-	} else if a.row.Retry.IsDefault() {
+	} else if a.row.Retry.RepeatsTrouble() {
 		ac.beginDefaultBackOff(a, next, f)
 	}
 	ac.endIfFailed(ac.retract(a))
@@ -204,7 +205,7 @@ func (ac *activities) finish(a *attempt, m *message) error {
 		}
 		failed.Failure = &f
 	}
-	if ok && a.row.Progress && a.row.Retry == nil && !a.row.Canceled { // the code of the orchestrator may retry
+	if ok && a.row.Progress && (a.row.Retry == nil || builtin.IsPart(a.instance.record.Name)) && !a.row.Canceled { // the code of the orchestrator may retry
 		var err error
 		if failed.Progress, err = partition.ReadProgress(&ac.state, a.instance.addr, a.id.TaskID); err != nil {
 			return err
