@@ -62,12 +62,12 @@ func (d *declaredQueues) now(b *base, work history.Work) (string, error) {
 }
 
 // entryFor returns the entry for a start that names no queue, or nil. It tells the owner of a declaration that is new.
-func (d *declaredQueues) entryFor(ls *lanes, work history.Work) (*history.QueueEntry, error) {
+func (d *declaredQueues) entryFor(ls *lanes, from history.InstanceID, work history.Work) (*history.QueueEntry, error) {
 	o := partition.NamedOrchestrator{Hub: work.Hub, Name: work.Name}
 	queue, err := d.of(ls.base, o)
 	if queue == "" && err == nil {
 		if queue, err = d.now(ls.base, work); queue != "" && err == nil {
-			err = d.tellOwner(ls, o, queue)
+			err = d.tellOwner(ls, from, o, queue)
 		}
 	}
 	if queue == "" {
@@ -76,8 +76,9 @@ func (d *declaredQueues) entryFor(ls *lanes, work history.Work) (*history.QueueE
 	return &history.QueueEntry{Queue: queue, Key: history.UnknownKey}, err
 }
 
-// tellOwner tells the owner of a queue that an orchestrator declares it, unless that was announced here.
-func (d *declaredQueues) tellOwner(ls *lanes, o partition.NamedOrchestrator, queue string) error {
+// tellOwner tells the owner of a queue that an orchestrator declares it, unless that was announced here. from is an
+// instance of this partition, because a restore moves each message with its sender.
+func (d *declaredQueues) tellOwner(ls *lanes, from history.InstanceID, o partition.NamedOrchestrator, queue string) error {
 	if known, err := d.of(ls.base, o); err != nil || known == queue || d.told[o] == queue {
 		return err
 	}
@@ -86,7 +87,7 @@ func (d *declaredQueues) tellOwner(ls *lanes, o partition.NamedOrchestrator, que
 	}
 	d.told[o] = queue
 	declare := &history.QueueMessage{Op: history.QueueDeclare, Entry: history.QueueEntry{Queue: queue, Key: o.Name}}
-	return ls.send([]partition.OutboxMessage{partition.MessageToQueue(partition.Address{Hub: o.Hub, ID: history.QueueOwner(queue)}, declare, ls.now)})
+	return ls.send([]partition.OutboxMessage{partition.MessageToQueue(partition.Address{Hub: o.Hub, ID: from}, declare, ls.now)})
 }
 
 // deleteAll forgets the orchestrators of a task hub, and returns how many.
@@ -115,7 +116,7 @@ func (r *startCommand) findQueue(l *loop) error {
 	if r.Queue != nil && !r.Queue.Declared {
 		return nil
 	}
-	entry, err := l.instances.declared.entryFor(&l.lanes, history.WorkOf(r.Instance.Hub, r.Name, r.Version))
+	entry, err := l.instances.declared.entryFor(&l.lanes, r.Instance.ID, history.WorkOf(r.Instance.Hub, r.Name, r.Version))
 	if r.Queue == nil || err != nil {
 		r.Queue = entry
 		return err
@@ -124,7 +125,7 @@ func (r *startCommand) findQueue(l *loop) error {
 	if r.Queue.Declared, r.computed = false, true; entry != nil || l.cfg.formatLevel() < history.SetupLevel {
 		return nil
 	}
-	return l.instances.declared.tellOwner(&l.lanes, partition.NamedOrchestrator{Hub: r.Instance.Hub, Name: r.Name}, r.Queue.Queue)
+	return l.instances.declared.tellOwner(&l.lanes, r.Instance.ID, partition.NamedOrchestrator{Hub: r.Instance.Hub, Name: r.Name}, r.Queue.Queue)
 }
 
 // refusePriority returns an error if a caller gives a priority that a declaration would replace. Go code that names its queue
@@ -141,11 +142,11 @@ func (r *startCommand) refusePriority(l *loop) (refusal, err error) {
 }
 
 // withQueue returns the start in a message, or a copy with the unknown key if it needs that.
-func (d *declaredQueues) withQueue(ls *lanes, hub history.TaskHub, started *history.ExecutionStarted) (*history.ExecutionStarted, error) {
+func (d *declaredQueues) withQueue(ls *lanes, hub history.TaskHub, from history.InstanceID, started *history.ExecutionStarted) (*history.ExecutionStarted, error) {
 	if started.Queue != nil {
 		return started, nil
 	}
-	entry, err := d.entryFor(ls, history.WorkOf(hub, started.Name, started.Version))
+	entry, err := d.entryFor(ls, from, history.WorkOf(hub, started.Name, started.Version))
 	if entry != nil {
 		started = new(*started)
 		started.Queue = entry

@@ -110,7 +110,7 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 		return nil
 	}
 	note := use.note
-	started, err := dl.instances.declared.withQueue(dl.lanes, in.ref.Hub, started)
+	started, err := dl.instances.declared.withQueue(dl.lanes, in.ref.Hub, in.ref.ID, started)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (ls *lanes) orderInQueue(m *partition.OutboxMessage) error {
 		// The limits of a turn do not count these asks. Without room for them, the runs ask by themselves, in any order.
 		if started, ok := b.(*history.ExecutionStarted); ok && ls.state.open.size() < turnBytes-inlineBytes {
 			var err error
-			if m.Event.Body, err = ls.instances.declared.withQueue(ls, m.Hub, started); err != nil {
+			if m.Event.Body, err = ls.instances.declared.withQueue(ls, m.Hub, m.From, started); err != nil {
 				return err
 			}
 		}

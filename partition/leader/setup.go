@@ -52,7 +52,7 @@ func (ep *episodes) changePlace(in *loadedInstance, t *partition.Turn) (release 
 	}
 	orchestrator := partition.NamedOrchestrator{Hub: in.ref.Hub, Name: r.Name}
 	if declared != nil {
-		err = ep.instances.declared.tellOwner(ep.lanes, orchestrator, declared.Queue)
+		err = ep.instances.declared.tellOwner(ep.lanes, in.ref.ID, orchestrator, declared.Queue)
 	} else if r.Place.LacksKey() && !t.ByServer {
 		if queue, _ := ep.cfg.declaredQueue(workOfRun(in)); queue == "" { // otherwise only this release lacks it
 			err = ep.instances.declared.set(ep.base, orchestrator, "")
