@@ -276,7 +276,7 @@ func (j judge) chat() {
 			j.complain(blankIsSkipped, "%s has completed, and not looked at %+v", end.ID, u)
 		}
 	}
-	if j.moved < replaced {
+	if max(j.moved, end.moved) < replaced {
 		j.complain(messageCountsOnce, "the runs that %s has replaced have left %d events unread, and %d wait for a person", end.ID, replaced, j.moved)
 	}
 	if shown < len(missing) || shown > len(missing)+len(unsure) || owed && end.Status == history.Completed {

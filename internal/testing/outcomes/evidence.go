@@ -146,6 +146,7 @@ type evidence struct {
 type run struct {
 	client.Instance
 	unread   int // see [order.countUnread]
+	moved    int // for a run that was purged: that of [evidence] before the purge, which deletes the list
 	life     int // in which it has ended
 	job      job
 	seen     report // nil if the code has not come to its end

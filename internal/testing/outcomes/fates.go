@@ -123,6 +123,13 @@ func (o *order) purge(ctx context.Context, id reprise.InstanceID) error {
 	if err != nil || !last.Status.Ended() {
 		return cmp.Or(err, client.ErrRefused)
 	}
+	var listed evidence
+	if listed.root = id; id == o.currentRoot() {
+		if err := o.countDropped(&listed); err != nil {
+			return err
+		}
+	}
+	last.moved = listed.moved
 	o.mu.Lock()
 	o.purged[id] = last
 	o.mu.Unlock()
