@@ -61,12 +61,12 @@ func TestGoldenPlaces(t *testing.T) {
 			{childKey(anAddress, 6), Child{Instance: "kid", Execution: "01ff", Name: "kid", Ending: true, HeldIn: 2, Reason: "late"}.Encode()},
 			{callKey(anAddress, 5), Call{Target: "@account@a", Operation: "withdraw", HeldIn: 2}.Encode()},
 			{anAddress.RecordKey(), (&Record{Place: &Place{Age: 9, away: true, Displaced: true}}).Encode()},
+			{anAddress.RecordKey(), (&Record{Place: &Place{Entry: history.QueueEntry{Priority: -7}, away: true, Frees: true, Idle: true}}).Encode()},
 			{anAddress.ActivityKey(3), (&Activity{Execution: "ff", Name: "ask", Attempt: 1, First: at(1), Options: &history.TaskOptions{Limiter: use}}).Encode()},
 		} {
 			text += fmt.Sprintf("%x\n%x\n%s\n", row[0], row[1], Describe(row[0], row[1]))
 		}
-		idle := (&Record{Place: &Place{Entry: history.QueueEntry{Priority: -7}, away: true, Frees: true, Idle: true}}).Encode()
-		return text + fmt.Sprintf("%x\n%x\n%s\n", history.Note{QueueAge: 9, Asked: true}.Extra(), idle, Describe(anAddress.RecordKey(), idle))
+		return text + fmt.Sprintf("%x\n", history.Note{QueueAge: 9, Asked: true}.Extra())
 	})
 }
 

@@ -54,7 +54,10 @@ func (m *Rooms) bindBatches(h api.Handlers) {
 	})
 }
 
-func (rs *Runs) batches() batchops.Reader { return batchops.Reader{Trees: rs.trees, Clock: time.Now} }
+func (rs *Runs) batches() batchops.Reader {
+	ts := rs.trees
+	return batchops.Reader{Trees: batchops.Trees{Status: ts.Status, History: ts.History, List: ts.List, Batches: ts.Batches}, Clock: time.Now}
+}
 
 // Batches returns the progress of the batches of a run.
 func (rs *Runs) Batches(ctx context.Context, in api.Instance) (api.Batches, error) {

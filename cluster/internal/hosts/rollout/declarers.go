@@ -26,6 +26,9 @@ func (h Host) declared(work history.Work) (queue string, declares bool) {
 // a queue, tags alone do not count.
 func (x *Index) declarersOf(work history.Work) (declaring, others []Host) {
 	present, _ := x.hostsFor(work, 0)
+	if !slices.ContainsFunc(present, func(h Host) bool { return len(h.Inputs.Queues) > 0 }) && !x.canaryOf(work.Hub).IsSet() {
+		return nil, present
+	}
 	if c := x.canaryOf(work.Hub); c.IsSet() {
 		if _, rest := split(present, func(h Host) bool { return h.program == c.Release }); len(rest) > 0 {
 			present = rest

@@ -17,9 +17,17 @@ import (
 	"github.com/reprise-run/reprise/internal/builtin"
 )
 
+// Trees has the reads of [family.Trees] that batches need. Naming that type would slow the build.
+type Trees struct {
+	Status  func(context.Context, api.StatusRequest) (api.Instance, error)
+	History func(context.Context, api.HistoryRequest) (api.HistoryPage, error)
+	List    func(ctx context.Context, hub history.TaskHub, filter history.Filter, cursor string) (family.Page, error)
+	Batches func(context.Context, api.Instance) ([]*api.Instance, error)
+}
+
 // Reader reads batches. It is safe for concurrent use.
 type Reader struct {
-	Trees *family.Trees
+	Trees Trees
 	Clock func() time.Time
 }
 
