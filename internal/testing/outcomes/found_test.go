@@ -436,3 +436,9 @@ func TestSilentStepOutlastsItsSaga(t *testing.T) {
 func TestRatesGoDownDuringACanary(t *testing.T) {
 	check(t, Case{With: features{Workers, Canary}, Programs: []Program{{Number: 8, Scene: Rates, Steps: []Step{{Do: Start}, {Do: Start}}}}})
 }
+
+func TestPurgeAfterAReplacedRun(t *testing.T) {
+	check(t, Case{Programs: []Program{{Scene: Chat, Steps: []Step{
+		{Do: Raise, With: features{AtEnd, ByOutbox}}, {Do: RunAndRaise}, {Do: Raise, With: features{Purged}},
+	}}}})
+}
