@@ -35,10 +35,11 @@ var layers = []layer{
 	{name: "worker", on: "client runtime", packages: "worker/..."},
 	{name: "node", on: "leader log runtime schemas", packages: "cluster/..."},
 	{name: "service", on: "node worker", packages: "backup/... embedded/... reprisetest/... internal/roster internal/settings"},
+	{name: "host", on: "service", packages: "internal/host/..."},
 
 	{name: "analyzer", packages: "reprisevet/..."},
-	{name: "testing", on: "service", packages: "internal/testing/..."},
-	{name: "cli", on: "service", packages: "cmd/reprise/internal/..."},
+	{name: "testing", on: "host", packages: "internal/testing/..."},
+	{name: "cli", on: "host", packages: "cmd/reprise/internal/..."},
 	{name: "commands", on: "cli", apart: true, packages: `cmd/reprise/internal/admin/... cmd/reprise/internal/agents/... cmd/reprise/internal/flow/...
 		cmd/reprise/internal/instances/... cmd/reprise/internal/nodes/...`},
 	{name: "examples", on: "testing", packages: "examples/..."},

@@ -1,0 +1,93 @@
+package host
+
+import (
+	"bufio"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// frame is one message in either direction. Each op uses a few of the fields.
+type frame struct {
+	Op string `json:"op"`
+	To int64  `json:"to,omitempty"` // the conversation
+
+	ID  int      `json:"id,omitempty"`
+	In  int      `json:"in,omitempty"`
+	At  string   `json:"at,omitempty"`
+	Of  []int    `json:"of,omitempty"`
+	Now int64    `json:"now,omitempty"`
+	Err *failure `json:"err,omitempty"`
+
+	Kind     string   `json:"kind,omitempty"`
+	Name     string   `json:"name,omitempty"`
+	Version  string   `json:"version,omitempty"`
+	Instance string   `json:"instance,omitempty"`
+	Duration duration `json:"duration,omitzero"`
+	Time     int64    `json:"time,omitempty"`
+	Index    int      `json:"index,omitempty"`
+	Count    int64    `json:"count,omitempty"`
+	Limit    int      `json:"limit,omitempty"`
+	Tolerate int      `json:"tolerate,omitempty"`
+	Check    bool     `json:"check,omitempty"`
+	Keep     bool     `json:"keep,omitempty"`
+	Delete   bool     `json:"delete,omitempty"`
+	Attempt  int64    `json:"attempt,omitempty"`
+
+	Target     *target  `json:"target,omitempty"`
+	Undo       *target  `json:"undo,omitempty"`
+	List       *target  `json:"list,omitempty"`
+	Entities   []target `json:"entities,omitempty"` // only their Entity and Key count
+	Saga       int      `json:"saga,omitempty"`
+	Section    int      `json:"section,omitempty"`
+	WithOutput bool     `json:"withOutput,omitempty"`
+
+	Info   any             `json:"info,omitempty"`
+	Params json.RawMessage `json:"params,omitempty"`
+	Data   json.RawMessage `json:"data,omitempty"`
+	State  json.RawMessage `json:"state,omitempty"`
+
+	body json.RawMessage // nil: there is no value
+}
+
+// maxFrameBytes leaves room for a value that is too large, so that its sender gets the usual error.
+const maxFrameBytes = 8 * history.MaxPayloadBytes
+
+func readFrame(in *bufio.Reader) (f frame, _ error) {
+	var lengths [8]byte
+	if _, err := io.ReadFull(in, lengths[:]); err != nil {
+		return f, err
+	}
+	header, body := int64(binary.LittleEndian.Uint32(lengths[:])), int64(binary.LittleEndian.Uint32(lengths[4:]))
+	if header+body > maxFrameBytes {
+		return f, fmt.Errorf("a frame has %d bytes; at most %d are allowed", header+body, maxFrameBytes)
+	}
+	data := make([]byte, header+body)
+	if _, err := io.ReadFull(in, data); err != nil {
+		return f, err
+	}
+	if err := json.Unmarshal(data[:header], &f); err != nil {
+		return f, fmt.Errorf("read the header of a frame: %w", err)
+	}
+	if body > 0 {
+		f.body = data[header:]
+	}
+	return f, nil
+}
+
+func writeFrame(out *bufio.Writer, f *frame) error {
+	header, err := json.Marshal(f)
+	if err != nil {
+		return fmt.Errorf("write the header of %s: %w", f.Op, err)
+	}
+	lengths := binary.LittleEndian.AppendUint32(out.AvailableBuffer(), uint32(len(header)))
+	for _, part := range [][]byte{binary.LittleEndian.AppendUint32(lengths, uint32(len(f.body))), header, f.body} {
+		if _, err := out.Write(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
