@@ -1,5 +1,5 @@
-// Package javascript tests Reprise with the Durable Task SDK for JavaScript, as npm delivers it. It also runs
-// the tests of the TypeScript package and of its example, and tests "reprise mcp" with the official client.
+// Package javascript tests Reprise with the Durable Task SDK for JavaScript, as npm delivers it. It also tests
+// "reprise mcp" with the official client.
 //
 //	scripts/javascript.sh                                     # once: installs the SDK
 //	REPRISE_TEST_LONG=1 go test -v -tags=long ./e2e/javascript

@@ -6,6 +6,7 @@ import (
 	"context"
 	"flag"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -25,8 +26,7 @@ var (
 func TestMain(m *testing.M) {
 	// On a busy machine any operation may count as slow. Its entity waits this long if the node is killed then.
 	tune := func(c *cluster.Config) { c.WorkerOperationTimeout = 30 * time.Second }
-	guard := func(c *cluster.Config) { c.AccessFile = testcluster.Self().Extra }
-	testcluster.Main(map[string]func(){"node": func() { testcluster.RunNode(bind, tune, guard) }})
+	testcluster.Main(map[string]func(){"node": func() { testcluster.RunNode(bind, tune) }})
 	if _, err := open("."); err != nil {
 		os.Exit(m.Run()) // each test reports that and starts no node, so do not wait for other packages
 	}
@@ -41,13 +41,7 @@ func project(t *testing.T) Project {
 // startCluster starts three node processes.
 func startCluster(ctx context.Context, t *testing.T) *testcluster.Cluster {
 	t.Helper()
-	return startWith(ctx, t, testcluster.Config{})
-}
-
-// startWith is startCluster with more settings. Extra names an access file.
-func startWith(ctx context.Context, t *testing.T, config testcluster.Config) *testcluster.Cluster {
-	t.Helper()
-	config.Dir, config.Nodes, config.Role = t.ArtifactDir(), 3, "node"
+	config := testcluster.Config{Dir: t.ArtifactDir(), Nodes: 3, Role: "node"}
 	c, err := testcluster.Start(ctx, config)
 	if err != nil {
 		t.Fatal(err)
@@ -67,4 +61,22 @@ func startWith(ctx context.Context, t *testing.T, config testcluster.Config) *te
 // environment tells a JavaScript program the addresses of the nodes.
 func environment(c *testcluster.Cluster) []string {
 	return append(os.Environ(), "NODES="+strings.Join(c.APIAddrs(), ","))
+}
+
+// output runs a command, and returns all that it prints.
+func output(t *testing.T, cmd *exec.Cmd) []byte {
+	t.Helper()
+	cmd.WaitDelay = time.Second // a child may hold the pipe
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return out
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

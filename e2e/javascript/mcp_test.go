@@ -83,3 +83,5 @@ func TestMCP(t *testing.T) {
 		t.Errorf("two orders were charged %d times", n)
 	}
 }
+
+func tokenOf(role string) string { return "a-token-for-this-test-with-the-role-" + role }
