@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/internal/attemptmarks"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/private"
 )
 
@@ -130,6 +131,9 @@ func activityOverPayloads(r *Registry, what string, fn function[context.Context]
 		attemptmarks.EnterFunction(ctx)
 		out, err := fn.call(ctx, in)
 		attemptmarks.LeaveFunction(ctx)
+		if unfit, ok := err.(*internalapi.Unfit); ok {
+			return nil, unreadInput{&PayloadError{inputName, unfit.Err}}
+		}
 		if err != nil {
 			return nil, err
 		}

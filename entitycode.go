@@ -227,6 +227,7 @@ func (r *EntityRun) call(e *EntityContext, input history.Payload) (result histor
 	if result, err = fn(e, input); err == nil {
 		err = NonRetryable(r.keepState(e))
 	}
+	err = r.blameUnfit(e, err)
 	if e.unfit == history.UnfitInput && dropsField(err) || e.unfit != 0 && envelope.MissingKey(r.code.codec, input) != nil {
 		e.unfit = history.UnfitCodec // it waits only for a time: the sender may be wrong, and others wait behind it
 		return result, err

@@ -17,6 +17,7 @@ import (
 
 func init() {
 	internalapi.QuietNow = func(o any) time.Time { return o.(*Orchestration).h.Now() }
+	internalapi.Host = func(o any) internalapi.Hosted { return hosted{o.(*Orchestration)} }
 	internalapi.NewCompoundCall = func(o any) internalapi.CompoundCall { return &compoundCall{o: o.(*Orchestration)} }
 	internalapi.CopyRegistry = func(r any) any { return r.(*Registry).copyForFakes() }
 	internalapi.Replace = func(r, d any, bind func()) { d.(descriptor).untyped().replace(r.(*Registry), bind) }

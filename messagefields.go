@@ -38,6 +38,11 @@ func (o *Orchestration) tryMessage(what string, data history.Payload, t reflect.
 	if codecs.IsTransient(err) {
 		c.ParkLater("decode the "+what, errors.Unwrap(err))
 	}
+	if err == nil && o.fits != nil {
+		if misfit := o.fits(what, value); misfit != nil {
+			err = &PayloadError{what, misfit}
+		}
+	}
 	return value, err
 }
 

@@ -48,6 +48,8 @@ type running struct {
 	log      *slog.Logger // nil until the first call of Log
 	ids      uint64
 	rand     *rand.Rand
+	// fits is the check of [hosted.CheckValues]; nil for code in Go.
+	fits func(what string, value any) error
 	// root is the scope of the whole orchestration.
 	root *scope
 	// main is the branch of the orchestrator's own function.

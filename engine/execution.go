@@ -48,6 +48,7 @@ type Execution struct {
 	tags      Tags
 	rules     Rules
 	place     Place
+	guest     Guest
 
 	// next runs the user's code until it waits or ends. It is nil before ExecutionStarted
 	// has arrived, and after the code has ended.
@@ -186,7 +187,7 @@ func New(program Program, identity Identity) *Execution {
 	x := &Execution{program: program, identity: identity, pending: make(map[int32]*Promise), foreign: foreignUses{uses: make(chan *foreignUse, 1)}}
 	x.handle.x = x
 	x.inbox.x, x.updates.x, x.locals.x, x.keys.x, x.inputs.x = x, x, x, x, x
-	x.kept.x, x.checklist.x, x.tags.x, x.rules.x, x.place.x = x, x, x, x, x
+	x.kept.x, x.checklist.x, x.tags.x, x.rules.x, x.place.x, x.guest.x = x, x, x, x, x, x
 	return x
 }
 
@@ -332,6 +333,7 @@ func (x *Execution) Returned() bool { return x.stop == nil }
 // calling goroutine (runtime.Goexit). So call it last on a goroutine, and use a deferred
 // function to learn that it is done.
 func (x *Execution) Close() {
+	defer x.guest.close()
 	x.ended = true
 	if stop := x.stop; stop != nil {
 		x.stop, x.next = nil, nil

@@ -73,9 +73,9 @@ func (x *Execution) block() {
 		}
 		switch {
 		case x.describe != nil:
-			*x.describe = waitingHere()
+			*x.describe = x.guest.describe(c)
 		case x.locate:
-			x.locate, x.site = false, callSite()
+			x.locate, x.site = false, x.siteOr(callSite)
 		default:
 			return
 		}

@@ -418,6 +418,7 @@ func (e *Orchestrators) unloadLocked(kept *keptExecution) {
 		kept.local.drop()
 	}
 	if kept.code.Returned() {
+		kept.code.Close() // it runs no code now
 		return
 	}
 	t := &turn{key: kept.key, name: kept.name, since: time.Now(), label: kept.label, unloading: true}

@@ -1,14 +1,182 @@
 package host
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
+
+// run is one execution of a guest's orchestrator. It gives the guest one fact at a time, and carries out the commands that
+// follow. The engine stands still meanwhile, and runs one coroutine at a time, so a run needs no lock.
+type run struct {
+	talk   *talk
+	o      *reprise.Orchestration
+	hosted internalapi.Hosted
+	engine *engine.Handle
+	// execution is the one that the guest knows. It changes where a fork begins.
+	execution history.ExecutionID
+
+	// The guest may name each of these again at any time, so they stay as long as the execution.
+	blocks  map[int]*block
+	futures map[int]*future
+
+	conditions map[int]*bool // of each "until" that waits
+	errors     errorTable
+	// unanswered counts the commands that will get a "resume", and open the blocks whose functions have not returned.
+	unanswered, open int
+}
+
+// fact is a frame for the guest, with the names that a mistake in its handling needs.
+type fact struct {
+	frame
+	source engine.Source // where the code goes on
+	what   string        // names the value
+}
 
 // orchestrator returns the Go function that stands for an orchestrator of the guest.
 func (g *guest) orchestrator(name, version string) func(*reprise.Orchestration, json.RawMessage) (json.RawMessage, error) {
-	return func(*reprise.Orchestration, json.RawMessage) (json.RawMessage, error) {
-		panic("this host cannot run orchestrators yet")
+	return func(o *reprise.Orchestration, input json.RawMessage) (json.RawMessage, error) {
+		t, hosted := g.open(0), internalapi.Host(o)
+		r := &run{
+			talk: t, o: o, hosted: hosted, engine: hosted.Handle().(*engine.Handle),
+			blocks: map[int]*block{}, futures: map[int]*future{}, conditions: map[int]*bool{},
+			unanswered: 1, // like each block, the run has somebody who waits for it
+		}
+		// Coroutines and queries outlast this function, so the guest needs the run until the engine closes it.
+		r.engine.Guest().Begin(func() {
+			t.close()
+			go t.send(frame{Op: "drop"})
+		})
+		hosted.CheckValues(g.messageFits)
+		root := &block{kind: "scope"}
+		err := r.runBlock(root, o, fact{
+			frame: frame{Op: "run", Name: name, Version: version, body: input},
+			what:  fmt.Sprintf("input of orchestration %q", name),
+		})
+		r.moveTo(engine.Source{Doing: "the end of the orchestrator"})
+		return root.output, err
+	}
+}
+
+// exchange gives the guest a fact, and returns the commands of its step. After a bug it does not return, so none of
+// these is carried out.
+func (r *run) exchange(f fact) (commands []frame, idle frame) {
+	readOnly := r.engine.ReadOnly()
+	if !readOnly && !r.engine.MayDecide() { // a deferred function has got here while the engine unloads the execution
+		runtime.Goexit()
+	}
+	f.Now = internalapi.QuietNow(r.o).UnixMilli()
+	if self := r.engine.Self(); r.execution != self.Execution && !readOnly {
+		r.execution, f.Info = self.Execution, r.info()
+	}
+	commands, idle = r.talk.exchange(f.frame)
+	switch {
+	case idle.Err == nil, f.Op == "handle" && !idle.Err.Bug:
+	case idle.Err.Unfit && f.what != "":
+		r.moveTo(f.source)
+		r.hosted.Park(f.what, errors.New(idle.Err.Message))
+	default:
+		r.panicFor(idle)
+	}
+	if readOnly {
+		return commands, idle
+	}
+	if f.Op == "resume" {
+		r.unanswered--
+	}
+	returns := 0
+	for _, c := range commands {
+		switch {
+		case c.Op == "return" && c.Err != nil && (c.Err.Bug || !c.Err.failsBlock()):
+			r.panicFor(c)
+		case c.Op == "return", c.Op == "continueAsNew":
+			returns++
+		case slices.Contains(waitOps, c.Op), slices.Contains(callOps, c.Op):
+			r.unanswered++
+		}
+	}
+	if r.unanswered <= r.open-returns { // all that is unanswered are the open blocks themselves
+		r.moveTo(f.source)
+		if len(commands) > 0 {
+			r.moveTo(sourceOf(commands[len(commands)-1]))
+		}
+		panic("the orchestrator waits for something that is not durable, such as I/O, a real timer or a promise that no step " +
+			"resolves; move I/O into an activity, and wait only for what the orchestration gives you")
+	}
+	return commands, idle
+}
+
+// runInfo is what the code can learn of its run.
+type runInfo struct {
+	InstanceID  history.InstanceID  `json:"instanceId"`
+	ExecutionID history.ExecutionID `json:"executionId"`
+	TaskHub     history.TaskHub     `json:"taskHub"`
+	Version     string              `json:"version"`
+	Parent      *parentInfo         `json:"parent,omitempty"`
+	Tags        map[string]string   `json:"tags,omitempty"`
+}
+
+type parentInfo struct {
+	InstanceID history.InstanceID `json:"instanceId"`
+	Name       string             `json:"name"`
+}
+
+// info avoids o.ExecutionID, which would add a pause to the history before the next local activity.
+func (r *run) info() runInfo {
+	info := runInfo{InstanceID: r.o.InstanceID(), ExecutionID: r.engine.Self().Execution, TaskHub: r.o.TaskHub(), Version: r.o.Version(), Tags: r.o.Tags()}
+	if p := r.o.Parent(); p != nil {
+		info.Parent = &parentInfo{p.Instance, p.Name}
+	}
+	return info
+}
+
+// messageFits asks the guest about an event or an update, before a wait or a handler gets it.
+func (g *guest) messageFits(what string, value any) error {
+	for kind, prefix := range map[string]string{"event": "data of event ", "update": "input of update "} {
+		quoted, ok := strings.CutPrefix(what, prefix)
+		name, err := strconv.Unquote(quoted)
+		if !ok || err != nil {
+			continue
+		}
+		switch _, idle := g.ask(frame{Op: "fits", Kind: kind, Name: name, body: *value.(*json.RawMessage)}); {
+		case idle.Err == nil:
+		case idle.Err.Unfit:
+			return errors.New(idle.Err.Message)
+		default: // the message may be good, so it must not be skipped
+			panic(fmt.Sprintf("check the %s: %s", what, idle.Err.Message))
+		}
+	}
+	return nil
+}
+
+func sourceOf(c frame) engine.Source { return engine.Source{At: c.At, Doing: cmp.Or(c.Kind, c.Op)} }
+
+func (r *run) moveTo(s engine.Source) (before engine.Source) { return r.engine.Guest().MoveTo(s) }
+
+// panicFor passes on the bug that a frame reports.
+func (r *run) panicFor(f frame) {
+	r.moveTo(engine.Source{At: f.At, Stack: f.Err.Stack})
+	panic(f.Err.Message)
+}
+
+// must returns v. An error means that the host refuses a command, which is a bug of the code.
+func must[T any](v T, err error) T {
+	refuseIf(err)
+	return v
+}
+
+func refuseIf(err error) {
+	if err != nil {
+		panic(err.Error())
 	}
 }

@@ -1,0 +1,77 @@
+package engine
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Guest is for a program that only carries out the commands of code in another language. The Go stack says nothing
+// about that code, so the program tells the engine where it is.
+type Guest struct {
+	x *Execution
+	// name is that of the orchestrator. It is empty for a program in Go.
+	name    string
+	onClose func()
+}
+
+// Source is a place in the code of a [Guest].
+type Source struct {
+	At    string // "path/file.ts:12"; it may be empty
+	Doing string // what the code has called there
+	Stack string // only for a panic
+}
+
+// Guest returns the part of the execution that knows code in another language.
+func (h *Handle) Guest() *Guest { return &h.x.guest }
+
+// Begin says that the program stands for such code. [Execution.Close] calls onClose, which must not block.
+func (g *Guest) Begin(onClose func()) { g.name, g.onClose = g.x.started.Name, onClose }
+
+// MoveTo says where the running coroutine is from now on, and returns where it was.
+func (g *Guest) MoveTo(s Source) (before Source) {
+	before, g.x.current.source = g.x.current.source, s
+	return before
+}
+
+func (g *Guest) close() {
+	if onClose := g.onClose; onClose != nil {
+		g.onClose = nil
+		onClose()
+	}
+}
+
+// siteOr returns the source line ("file.ts:12") of the running coroutine. For a program in Go, inGo finds it.
+func (x *Execution) siteOr(inGo func() string) string {
+	if x.guest.name == "" {
+		return inGo()
+	}
+	at := x.current.source.At
+	return at[strings.LastIndexAny(at, `/\`)+1:]
+}
+
+// panicStack is [PanicStack] for code in any language.
+func (x *Execution) panicStack() string {
+	switch s := x.current.source; {
+	case x.guest.name == "":
+		return PanicStack()
+	case s.Stack == "" && s.At != "":
+		return x.guest.name + "\n\t" + s.At + "\n"
+	default:
+		return s.Stack
+	}
+}
+
+// describe is [waitingHere] for code in any language.
+func (g *Guest) describe(c *coroutine) history.Coroutine {
+	if g.name == "" {
+		return waitingHere()
+	}
+	described := history.Coroutine{Count: 1, WaitsIn: c.source.Doing}
+	if i := strings.LastIndexByte(c.source.At, ':'); i > 0 {
+		line, _ := strconv.Atoi(c.source.At[i+1:]) // 0: the line is unknown
+		described.Frames = []history.Frame{{Function: g.name, File: c.source.At[:i], Line: line}}
+	}
+	return described
+}

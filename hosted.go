@@ -1,0 +1,53 @@
+package reprise
+
+import (
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/internalapi"
+)
+
+// hosted implements [internalapi.Hosted], for orchestrators in other languages.
+type hosted struct{ o *Orchestration }
+
+func (h hosted) Handle() any { return h.o.h }
+
+func (h hosted) CheckValues(fits func(what string, value any) error) { h.o.fits = fits }
+
+func (h hosted) Park(what string, misfit error) { h.o.parkAt(what, &PayloadError{what, misfit}) }
+
+func (hosted) GoBeside(orchestration any, fn func()) {
+	o := orchestration.(*Orchestration)
+	me := o.branch()
+	if me.home.branch != me || me.home.err != nil { // a sibling would escape the cancellation
+		o.Go(func(*Orchestration) { fn() })
+		return
+	}
+	b := o.in(me.home.parent).newBranch(me.starter)
+	b.accepted, b.timerFired, b.stopped = me.accepted, me.timerFired, me.stopped
+	o.h.Go(func() { o.runBranch(b, fn) })
+}
+
+func (hosted) EarlyEnd(orchestration any) func(error) {
+	o := orchestration.(*Orchestration)
+	s := o.branch().scope
+	return func(err error) {
+		ended := errReturned
+		if s != o.root {
+			ended = &CanceledError{Reason: "its scope has ended", scopeBorn: s.born}
+		}
+		o.h.Go(func() { o.endBlock(s, err, ended, o.h.Wait) })
+	}
+}
+
+// blameUnfit returns the error of an operation's function. For an [internalapi.Unfit], it notes what has not fit.
+func (r *EntityRun) blameUnfit(e *EntityContext, err error) error {
+	unfit, ok := err.(*internalapi.Unfit)
+	switch {
+	case !ok:
+		return err
+	case unfit.State:
+		e.unfit = history.UnfitState
+		return NonRetryable(&PayloadError{r.code.what, unfit.Err})
+	}
+	e.unfit = history.UnfitInput
+	return NonRetryable(&PayloadError{"input of " + operation{name: e.operation}.what(e.info.Entity), unfit.Err})
+}

@@ -1,0 +1,144 @@
+package host
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/engine"
+)
+
+// The four rules ask which coroutine does something, but the guest does not say which of its tasks has sent a command.
+// So the host gives each wait to the coroutine that the same program would have in Go:
+//
+//   - Straight code stays in the coroutine of its block, the owner.
+//   - If a step has several waits, as after Promise.all, each gets a coroutine. The owner is idle, as in WaitGroup.Wait.
+//   - Code that goes on after such a wait stays in that coroutine. The last one hands back to the owner.
+
+// strand is a coroutine while it works for a block.
+type strand struct {
+	block *block
+	role  role
+}
+
+type role uint8
+
+const (
+	// owner runs the function of the block.
+	owner role = iota
+	// helper was started for a wait, and ends when it has no further one.
+	helper
+	// visitor must not wait: it runs a handler, or the function of a map.
+	visitor
+)
+
+// wait is a command that may take time.
+type wait struct {
+	id     int
+	block  *block
+	source engine.Source
+	what   string // names its value
+	do     func(o *reprise.Orchestration) (json.RawMessage, error)
+	inner  *block // the block that it opens, if any
+}
+
+// step is the work that one fact leads to.
+type step struct {
+	*run
+	strand
+	// facts are for the guest at once. The first one has begun the step, and the others answer its calls.
+	facts []fact
+	waits []*wait
+}
+
+// advance gives the guest a fact, and carries out its commands in their order. It returns the wait that stays with the
+// strand, if any, and the guest's answer to the fact.
+func (r *run) advance(at strand, f fact) (next *wait, idle frame) {
+	s := &step{run: r, strand: at, facts: []fact{f}}
+	for first := true; len(s.facts) > 0; first = false {
+		commands, answer := r.exchange(s.facts[0])
+		if s.facts = s.facts[1:]; first {
+			idle = answer
+		}
+		for _, c := range commands {
+			r.moveTo(sourceOf(c))
+			b := r.blockOf(c.In)
+			s.actFor(b, func() { s.carryOut(b, c) })
+		}
+	}
+	for _, w := range s.waits {
+		if next == nil && s.keeps(w) {
+			next = w
+		} else {
+			s.startHelper(w)
+		}
+	}
+	return next, idle
+}
+
+// actFor calls fn as a part of the block. Code of one block may wake that of another, which must not become a part of it.
+func (s *step) actFor(b *block, fn func()) {
+	if b.ended || b.scope == s.block.scope {
+		fn()
+	} else {
+		s.engine.AsBranch(b.branch, fn)
+	}
+}
+
+func (s *step) keeps(w *wait) bool {
+	switch {
+	case s.role == visitor, w.block.scope != s.block.scope:
+		return false
+	case s.role == owner:
+		return len(s.waits) == 1 && !s.block.ended && len(s.block.handedBack) == 0
+	}
+	return true
+}
+
+func (s *step) startHelper(w *wait) {
+	r, b, beside := s.run, w.block, false
+	if b.scope == s.block.scope {
+		b, beside = s.block, s.role == helper
+	}
+	b.helpers++
+	if beside {
+		r.hosted.GoBeside(b.o, func() { r.help(b, w) })
+		return
+	}
+	s.actFor(b, func() { b.o.Go(func(*reprise.Orchestration) { r.help(b, w) }) })
+}
+
+// help is the body of a helper.
+func (r *run) help(b *block, w *wait) {
+	for w != nil {
+		f, ok := r.waitFor(w)
+		if !ok {
+			break
+		}
+		// After a cancellation, the block's function may clean up while other helpers still wait.
+		if b.idle && !b.ended && (b.helpers == 1 || f.cancels()) {
+			b.handedBack = append(b.handedBack, f)
+			b.bell.Ring()
+			break
+		}
+		w, _ = r.advance(strand{b, helper}, f)
+	}
+	b.helpers--
+}
+
+// waitFor returns the fact that ends a wait. There is none for a block in which the run has continued as new: the block
+// around it ends, too.
+func (r *run) waitFor(w *wait) (_ fact, ok bool) {
+	r.moveTo(w.source)
+	value, err := w.do(w.block.o)
+	if w.inner != nil && w.inner.continues {
+		r.unanswered--
+		r.continueAsNew(w.block, err)
+		return fact{}, false
+	}
+	return fact{frame{Op: "resume", ID: w.id, Err: r.errors.failureOf(err), body: value}, w.source, w.what}, true
+}
+
+func (f fact) cancels() bool {
+	return f.Err != nil && slices.Contains(f.Err.Codes, reprise.ErrCanceled.ErrorCode())
+}
