@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"google.golang.org/grpc"
@@ -19,9 +20,17 @@ import (
 //
 //	limiter, err := client.Do(ctx, c, api.GetLimiter, history.LimiterQuery{Limiter: "provider"})
 //
-// Like all calls, it is repeated until a node answers, and a change takes effect once.
+// Like all calls, it is repeated until a node answers, and a change takes effect once. For an operation from
+// [api.Lookup], pass an api.Op[any, any], and a request of the operation's type.
 func Do[Request, Answer any](ctx context.Context, c *Client, op api.Op[Request, Answer], request Request) (answer Answer, err error) {
-	if err = c.operate(ctx, op.Operation, request, &answer); err == nil && c.decrypts != nil {
+	if untyped, ok := any(&answer).(*any); ok {
+		typed := reflect.New(op.Answer)
+		err = c.operate(ctx, op.Operation, request, typed.Interface())
+		*untyped = typed.Elem().Interface()
+	} else {
+		err = c.operate(ctx, op.Operation, request, &answer)
+	}
+	if err == nil && c.decrypts != nil {
 		answer = opening(c.decrypts).Apply(answer).(Answer)
 	}
 	if c.noPayloads { // a node of release 0.6 sends them all the same

@@ -36,6 +36,8 @@ type Worker struct {
 	started  atomic.Bool
 }
 
+func init() { goworker.Of = func(w any) *goworker.Worker { return w.(*Worker).inner } }
+
 // New returns a worker for the client's task hub. It does not connect yet. Bind all code before you call it.
 //
 // The worker connects as the client does, and needs the role work. Its code gets the codec of the registry.

@@ -164,7 +164,7 @@ func rootCommand(p *cli.Program) *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
-	root.AddCommand(versionCommand(p))
+	root.AddCommand(versionCommand(p), hostCommand(p))
 	cli.UseParsers(root)
 	p.AcceptTyped(root)
 	help := root.HelpFunc()

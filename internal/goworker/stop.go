@@ -29,9 +29,7 @@ func (w *Worker) work(ctx context.Context) (err error) {
 	hopeless := make(chan struct{})
 	go func() {
 		defer close(hopeless)
-		if err = w.cfg.Connect(life, func(s workerconn.Stream) error { return w.serve(life, s) }); life.Err() != nil {
-			err = nil
-		}
+		err = w.stayConnected(life)
 	}()
 	select {
 	case <-ctx.Done():
@@ -46,7 +44,7 @@ func (w *Worker) work(ctx context.Context) (err error) {
 // stop takes no new work, and waits until the cluster has the outcome of the rest. It cuts off what still runs
 // after the grace. hopeless is closed if there will be no further connection.
 func (w *Worker) stop(hopeless <-chan struct{}) {
-	w.changeOffer(func(o *workerwire.Offer) { o.About.Stopping = true })
+	w.changeOffer(func(o *workerwire.Offer) { o.About.Stopping, w.stopping = true, true })
 	close(w.attempts.stopping)
 	finished := func() bool {
 		running, results := w.attempts.unrecorded()
@@ -86,7 +84,7 @@ func await(timeout time.Duration, done func() bool) {
 func (w *Worker) takeDone([]byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.done = true
+	w.done = w.offer.About.Stopping // otherwise it is about a pause that has ended
 	return nil
 }
 

@@ -38,6 +38,10 @@ type Worker struct {
 	done  bool             // it is stopping, and a node has said that it expects nothing more
 	sides map[*workerconn.Conn]*side
 
+	stopping bool               // for good; the offer says the same during a pause
+	away     chan struct{}      // closed when it may connect again; nil: it may
+	hangUp   context.CancelFunc // ends all connections; nil before the first
+
 	welcomes welcomes
 }
 

@@ -30,6 +30,9 @@ type failure struct {
 	HoldAll      duration `json:"holdAll,omitzero"`
 }
 
+// refOfCall marks the failure of a request whose Go error the host has not kept.
+const refOfCall = -1
+
 // systemErrors are those that errors.Is finds although no part of the error has their code. The first one that fits says
 // best what has happened.
 var systemErrors = []*reprise.Error{
@@ -74,6 +77,11 @@ func isUsersCode(code string) bool {
 func (f *failure) asError(cause error) error {
 	if f == nil {
 		return nil
+	}
+	if f.Ref == refOfCall { // its code is no answer of a service
+		plain := *f
+		plain.Ref, plain.Code = 0, ""
+		f = &plain
 	}
 	var err error
 	hasGoCause := cause != nil

@@ -2,11 +2,13 @@ package host
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -50,11 +52,19 @@ type frame struct {
 	Data   json.RawMessage `json:"data,omitempty"`
 	State  json.RawMessage `json:"state,omitempty"`
 
-	body json.RawMessage // nil: there is no value
+	body  json.RawMessage // nil: there is no value
+	bytes int             // about how much memory a frame has that was read
+	// request is set if the frame begins one.
+	request *request
 }
 
-// maxFrameBytes leaves room for a value that is too large, so that its sender gets the usual error.
-const maxFrameBytes = 8 * history.MaxPayloadBytes
+const (
+	// maxPartBytes bounds the header and the body. It leaves room for a value that is too large, so that its sender gets
+	// the usual error.
+	maxPartBytes = 8 * history.MaxPayloadBytes
+	// emptyFrameBytes is about the size of the struct.
+	emptyFrameBytes = 512
+)
 
 func readFrame(in *bufio.Reader) (f frame, _ error) {
 	var lengths [8]byte
@@ -62,8 +72,12 @@ func readFrame(in *bufio.Reader) (f frame, _ error) {
 		return f, err
 	}
 	header, body := int64(binary.LittleEndian.Uint32(lengths[:])), int64(binary.LittleEndian.Uint32(lengths[4:]))
-	if header+body > maxFrameBytes {
-		return f, fmt.Errorf("a frame has %d bytes; at most %d are allowed", header+body, maxFrameBytes)
+	if header > maxPartBytes {
+		return f, fmt.Errorf("the header of a frame has %d bytes; at most %d are allowed", header, maxPartBytes)
+	}
+	var skipped int64
+	if body > maxPartBytes {
+		skipped, body = body, 0
 	}
 	data := make([]byte, header+body)
 	if _, err := io.ReadFull(in, data); err != nil {
@@ -75,7 +89,29 @@ func readFrame(in *bufio.Reader) (f frame, _ error) {
 	if body > 0 {
 		f.body = data[header:]
 	}
+	if skipped > 0 {
+		if _, err := io.CopyN(io.Discard, in, skipped); err != nil {
+			return f, err
+		}
+		f.body = tooLargeValue()
+	}
+	f.bytes = emptyFrameBytes + int(header) + len(f.body)
 	return f, nil
+}
+
+// tooLargeValue stands for a body that the host does not even read. It is refused wherever that would be.
+func tooLargeValue() json.RawMessage {
+	text := bytes.Repeat([]byte("x"), history.MaxPayloadBytes+1)
+	text[0], text[len(text)-1] = '"', '"'
+	return text
+}
+
+// valueOfBody returns what to pass to package reprise, or to the client, for a body.
+func valueOfBody(body json.RawMessage) any {
+	if body == nil {
+		return reprise.None{}
+	}
+	return body
 }
 
 func writeFrame(out *bufio.Writer, f *frame) error {

@@ -2,9 +2,14 @@ package host
 
 import (
 	"bufio"
+	"encoding/json"
 	"io"
 	"sync"
 	"sync/atomic"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/envelope"
 )
 
 // guest is the connection to the user's program. It is safe for concurrent use.
@@ -12,6 +17,8 @@ import (
 // When the program is gone, those who wait for it never return. Its death must not become the result of anything.
 type guest struct {
 	in *bufio.Reader
+	// keys open the data of failures. They are set before the first talk, and may be nil.
+	keys *envelope.Keys
 
 	writers atomic.Int32 // that wait for writeMu, or have it
 	writeMu sync.Mutex   // guards out
@@ -35,6 +42,9 @@ func newGuest(in io.Reader, out io.Writer) *guest {
 
 // send writes a frame. The last of several senders flushes for all.
 func (g *guest) send(f frame) {
+	if f.Err != nil && f.Err.Data != nil {
+		f.Err = g.readable(*f.Err)
+	}
 	g.writers.Add(1)
 	g.writeMu.Lock()
 	defer g.writeMu.Unlock()
@@ -45,6 +55,17 @@ func (g *guest) send(f frame) {
 	if err != nil {
 		g.lose(err)
 	}
+}
+
+// readable decrypts the data of a failure. It leaves out data that a Go program has encoded with a codec of its own.
+func (g *guest) readable(f failure) *failure {
+	if g.keys != nil {
+		f.Data = json.RawMessage(g.keys.OpenIfPossible(history.Payload(f.Data)))
+	}
+	if !json.Valid(f.Data) {
+		f.Data = nil
+	}
+	return &f
 }
 
 func (g *guest) lose(err error) {
@@ -62,25 +83,36 @@ func (g *guest) route(other func(frame)) {
 			g.lose(err)
 			return
 		}
-		g.mu.Lock()
-		t := g.talks[f.To]
-		g.mu.Unlock()
-		if t == nil {
+		if !g.find(f.To).deliver(f) {
 			other(f)
-		} else {
-			t.deliver(f)
 		}
 	}
 }
+
+// find returns an open talk, or nil.
+func (g *guest) find(number int64) *talk {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.talks[number]
+}
+
+// maxInboxBytes bounds what waits in a talk. Then the host reads nothing more until the talk has taken it. Runs and
+// questions take all at once, so only an attempt gets there that writes to a stream and does not wait for the answers.
+const maxInboxBytes = 16 << 20
 
 // talk is a conversation: a run, an attempt, a question or a request. One goroutine at a time reads it.
 type talk struct {
 	guest  *guest
 	number int64
 	ready  chan struct{} // has a value if inbox may have frames
+	// abort, if set, is called for the frame "abort". Only the goroutine of [guest.route] uses the field.
+	abort func()
 
-	mu    sync.Mutex // guards inbox
-	inbox []frame
+	mu         sync.Mutex // guards the fields below
+	inbox      []frame
+	inboxBytes int
+	closed     bool
+	room       sync.Cond // the inbox was emptied
 }
 
 // open begins a talk. A request has its own number; 0 gives the next one of the host.
@@ -92,14 +124,20 @@ func (g *guest) open(number int64) *talk {
 		number = g.last
 	}
 	t := &talk{guest: g, number: number, ready: make(chan struct{}, 1)}
+	t.room.L = &t.mu
 	g.talks[number] = t
 	return t
 }
 
+// close ends the talk. [talk.take] still returns what has come before.
 func (t *talk) close() {
 	t.guest.mu.Lock()
-	defer t.guest.mu.Unlock()
 	delete(t.guest.talks, t.number)
+	t.guest.mu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+	t.room.Broadcast()
 }
 
 func (t *talk) send(f frame) {
@@ -107,21 +145,40 @@ func (t *talk) send(f frame) {
 	t.guest.send(f)
 }
 
-func (t *talk) deliver(f frame) {
-	t.mu.Lock()
-	t.inbox = append(t.inbox, f)
-	t.mu.Unlock()
-	select {
-	case t.ready <- struct{}{}:
-	default:
+// deliver returns false if the talk is nil or closed.
+func (t *talk) deliver(f frame) bool {
+	if t == nil {
+		return false
 	}
+	if f.Op == "abort" && t.abort != nil {
+		t.abort()
+		return true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for t.inboxBytes > maxInboxBytes && !t.closed {
+		t.room.Wait()
+	}
+	if t.closed {
+		return false
+	}
+	if last := len(t.inbox) - 1; f.Op == "heartbeat" && last >= 0 && t.inbox[last].Op == f.Op { // only the newest counts
+		if f.body == nil {
+			return true
+		}
+		t.inbox, t.inboxBytes = t.inbox[:last], t.inboxBytes-t.inbox[last].bytes
+	}
+	t.inbox, t.inboxBytes = append(t.inbox, f), t.inboxBytes+f.bytes
+	chans.Signal(t.ready)
+	return true
 }
 
 // take returns the frames that have come. Call it after a receive from ready.
 func (t *talk) take() (all []frame) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all, t.inbox = t.inbox, nil
+	all, t.inbox, t.inboxBytes = t.inbox, nil, 0
+	t.room.Broadcast()
 	return all
 }
 

@@ -109,6 +109,7 @@ func (g *Gateway) endCall(l *link) {
 
 // tellIfDone tells a worker that is stopping when nothing more is expected of it. Call with mu held.
 func (l *link) tellIfDone() {
+	l.toldDone = l.toldDone && l.worker.Go.Stopping // a worker may have only paused
 	if !l.worker.Go.Stopping || l.toldDone || l.calls > 0 || l.room.attempts > 0 {
 		return
 	}

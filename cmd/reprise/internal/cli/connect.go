@@ -31,6 +31,8 @@ type Target struct {
 	Output    string
 	timeout   time.Duration
 	options   []client.Option // of the running command, without its token
+	// Token and PayloadKeys are texts that win over the files of the flags. They have no flags, because those are not secret.
+	Token, PayloadKeys string
 	// Anonymous is set for a command that shows no token.
 	Anonymous bool
 	// Serves is set for a command that makes calls for others. It applies [Target.Limit] and [Target.Explain] to each.
@@ -40,13 +42,18 @@ type Target struct {
 
 // Flags adds the flags to a command.
 func (t *Target) Flags(cmd *cobra.Command) {
+	t.DialFlags(cmd)
+	OutputFlag(cmd, &t.Output)
+	cmd.Flags().BoolVar(&t.noPayloads, "no-payloads", false, "leave inputs, results and states out; the cluster does not send them")
+	cmd.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after this time (exit code 6); 0: no limit")
+}
+
+// DialFlags adds only the flags that [Target.Dial] needs.
+func (t *Target) DialFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringSliceVar(&t.addresses, "address", []string{client.DefaultAddress}, "API `addresses` of one or more nodes, comma-separated")
 	f.BoolVar(&t.givenOnly, "given-addresses-only", false, "call no other nodes than those of --address, so that a proxy there sees all calls")
 	f.StringVar(&t.Hub, "task-hub", string(history.DefaultTaskHub), "task hub, a namespace for instance IDs")
-	OutputFlag(cmd, &t.Output)
-	f.BoolVar(&t.noPayloads, "no-payloads", false, "leave inputs, results and states out; the cluster does not send them")
-	f.DurationVar(&t.timeout, "timeout", 0, "give up after this time (exit code 6); 0: no limit")
 	settings.TLSFlags(cmd.Flags(), &t.tls.cert, &t.tls.key, &t.tls.ca)
 	f.StringVar(&t.tokenFile, "token-file", "", "`file` with the token that says who you are")
 	f.StringVar(&t.keyFile, "payload-key", "", "`file` with the keys that decrypt the payloads that you see, and encrypt those that you send")
@@ -64,43 +71,11 @@ func (t *Target) Asks(do func(ctx context.Context, c *client.Client, args []stri
 		if t.timeout < 0 {
 			return Usage("--timeout %v is negative", t.timeout)
 		}
-		for _, a := range t.addresses {
-			_, port, err := net.SplitHostPort(a)
-			if n, e := strconv.ParseUint(port, 10, 16); err != nil || e != nil || n == 0 {
-				return Usage("--address %q: want host:port, with a port of 1 to 65535", a)
-			}
-		}
-		options, err := t.tls.forClient()
-		if err != nil {
-			return err
-		}
-		if t.keyFile == "" && cmd.Flags().Changed("payload-key") {
-			return Usage("--payload-key is empty; name the file with the keys, or leave the flag out")
-		}
-		codec, err := PayloadCodec(t.keyFile)
-		if err != nil {
-			return err
-		}
-		options = append(options, client.WithTaskHub(history.TaskHub(t.Hub)), client.WithCodec(codec))
-		if t.givenOnly {
-			options = append(options, client.WithGivenAddressesOnly())
-		}
-		t.options = slices.Clip(options)
 		ctx, cancel := t.Limit(cmd.Context())
 		defer cancel()
-		token, err := t.token(ctx)
+		c, err := t.dial(ctx, cmd)
 		if err != nil {
 			return err
-		}
-		if token != nil {
-			options = append(options, token)
-			if t.tls.ca == "" && slices.ContainsFunc(t.addresses, BeyondLoopback) {
-				Printf(cmd.ErrOrStderr(), "reprise: the token travels unencrypted; use --tls-ca, unless the network encrypts it\n")
-			}
-		}
-		c, err := client.Dial(t.addresses, options...)
-		if err != nil {
-			return Usage("%w", err)
 		}
 		if c = c.Decrypted(); t.noPayloads {
 			c = c.WithoutPayloads()
@@ -112,6 +87,61 @@ func (t *Target) Asks(do func(ctx context.Context, c *client.Client, args []stri
 		_ = c.Close() // no call is under way
 		return t.Explain(err)
 	}
+}
+
+// Dial returns a client for the flags of a command, and for their variables. The caller closes it.
+func (t *Target) Dial(ctx context.Context, cmd *cobra.Command) (*client.Client, error) {
+	if err := clientEnvironment(cmd.Flags(), cmd.ErrOrStderr()); err != nil {
+		return nil, err
+	}
+	return t.dial(ctx, cmd)
+}
+
+func (t *Target) dial(ctx context.Context, cmd *cobra.Command) (*client.Client, error) {
+	for _, a := range t.addresses {
+		_, port, err := net.SplitHostPort(a)
+		if n, e := strconv.ParseUint(port, 10, 16); err != nil || e != nil || n == 0 {
+			return nil, Usage("--address %q: want host:port, with a port of 1 to 65535", a)
+		}
+	}
+	options, err := t.tls.forClient()
+	if err != nil {
+		return nil, err
+	}
+	if t.keyFile == "" && cmd.Flags().Changed("payload-key") {
+		return nil, Usage("--payload-key is empty; name the file with the keys, or leave the flag out")
+	}
+	codec, err := t.codec()
+	if err != nil {
+		return nil, err
+	}
+	options = append(options, client.WithTaskHub(history.TaskHub(t.Hub)), client.WithCodec(codec))
+	if t.givenOnly {
+		options = append(options, client.WithGivenAddressesOnly())
+	}
+	t.options = slices.Clip(options)
+	token, err := t.token(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if token != nil {
+		options = append(options, token)
+		if t.tls.ca == "" && slices.ContainsFunc(t.addresses, BeyondLoopback) {
+			Printf(cmd.ErrOrStderr(), "reprise: the token travels unencrypted; use --tls-ca, unless the network encrypts it\n")
+		}
+	}
+	c, err := client.Dial(t.addresses, options...)
+	if err != nil {
+		return nil, Usage("%w", err)
+	}
+	return c, nil
+}
+
+func (t *Target) codec() (reprise.Codec, error) {
+	if t.PayloadKeys != "" {
+		return encryption.FromText(t.PayloadKeys)
+	}
+	return PayloadCodec(t.keyFile)
 }
 
 // Limit returns a context that ends after --timeout.
@@ -171,6 +201,8 @@ func (t *Target) HasIdentity() bool { return t.tokenFile != "" || t.tls.cert != 
 // token returns the option that shows a token; nil if there is none.
 func (t *Target) token(ctx context.Context) (client.Option, error) {
 	switch {
+	case t.Token != "":
+		return client.WithToken(t.Token), nil
 	case t.Anonymous, t.tokenFile == "" && t.HasIdentity():
 		return nil, nil
 	case t.tokenFile != "":
