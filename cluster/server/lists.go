@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
@@ -11,17 +10,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 )
-
-// statusesOf returns what a filter of the Durable Task protocol asks for.
-func statusesOf(ctx context.Context, m []durabletask.OrchestrationStatus) (all []history.Status) {
-	for _, s := range m {
-		all = append(all, history.Status(s))
-	}
-	if slices.Contains(all, history.Terminated) && !slices.Contains(all, history.Canceled) && lacksCanceled(ctx) {
-		all = append(all, history.Canceled)
-	}
-	return all
-}
 
 // QueryInstances returns a page of orchestrations, newest first.
 func (s *taskHubService) QueryInstances(ctx context.Context, m *durabletask.QueryInstancesRequest) (*durabletask.QueryInstancesResponse, error) {
@@ -45,7 +33,9 @@ func (s *taskHubService) QueryInstances(ctx context.Context, m *durabletask.Quer
 	}
 	answer := &durabletask.QueryInstancesResponse{ContinuationToken: wire.FromText(list.Cursor)}
 	for _, in := range list.Instances {
-		answer.OrchestrationState = append(answer.OrchestrationState, stateForSDK(ctx, *in, q.GetFetchInputsAndOutputs()))
+		state := stateToWire(*in, q.GetFetchInputsAndOutputs())
+		showStatus(ctx, &state.OrchestrationStatus, q.GetRuntimeStatus()...)
+		answer.OrchestrationState = append(answer.OrchestrationState, state)
 	}
 	return answer, nil
 }

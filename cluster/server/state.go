@@ -1,36 +1,11 @@
 package server
 
 import (
-	"context"
-	"strings"
-
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 )
-
-// lacksCanceled reports whether the SDK of the caller throws when it reads the status Canceled, as those of Python and
-// JavaScript do. In the Durable Task protocol, they see Terminated instead, and mean both by that.
-func lacksCanceled(ctx context.Context) bool {
-	agent := first(ctx, "user-agent")
-	return strings.Contains(agent, "grpc-python") || strings.Contains(agent, "grpc-node-js")
-}
-
-// showStatus changes a status to one that the caller knows; see [lacksCanceled].
-func showStatus(ctx context.Context, s *durabletask.OrchestrationStatus) {
-	if history.Status(*s) == history.Canceled && lacksCanceled(ctx) {
-		*s = durabletask.OrchestrationStatus(history.Terminated)
-	}
-}
-
-// stateForSDK is [stateToWire] for the Durable Task protocol.
-func stateForSDK(ctx context.Context, in api.Instance, payloads bool) *durabletask.OrchestrationState {
-	m := stateToWire(in, payloads)
-	showStatus(ctx, &m.OrchestrationStatus)
-	return m
-}
 
 // stateToWire returns the wire form of an instance. Payloads says whether that includes input,
 // output, custom status and failure.

@@ -62,11 +62,7 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 	if err != nil {
 		return req, err
 	}
-	if action, ok := reuse[history.Terminated]; ok && lacksCanceled(ctx) {
-		if _, named := reuse[history.Canceled]; !named {
-			reuse[history.Canceled] = action
-		}
-	}
+	completeReuse(ctx, reuse)
 	if m.GetInstanceId() == "" && keepsExisting(reuse) {
 		return req, fmt.Errorf("%w: start %q: the ID is empty, so the start cannot use an existing instance", api.ErrInvalid, m.GetName())
 	}
@@ -150,7 +146,9 @@ func instanceResponse(ctx context.Context, in api.Instance, payloads bool, err e
 	case err != nil:
 		return nil, err
 	}
-	return &durabletask.GetInstanceResponse{Exists: true, OrchestrationState: stateForSDK(ctx, in, payloads)}, nil
+	state := stateToWire(in, payloads)
+	showStatus(ctx, &state.OrchestrationStatus)
+	return &durabletask.GetInstanceResponse{Exists: true, OrchestrationState: state}, nil
 }
 
 // TerminateInstance ends an instance with the given output.

@@ -12,7 +12,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -216,30 +215,5 @@ func TestOversizedAnswerThatBreaksOffIsRefused(t *testing.T) {
 	}
 	if err := failAnswer(&durabletask.ActivityResponse{}, bytes.NewReader(whole[:4000]), uint32(len(whole)), "too much"); err == nil {
 		t.Error("it was taken")
-	}
-}
-
-// e2e/javascript has the other routes, with the real SDK.
-func TestWhoSeesCanceled(t *testing.T) {
-	for agent, want := range map[string]history.Status{
-		"grpc-python/1.70.0 grpc-c/45.0.0":         history.Terminated,
-		"grpc-python-asyncio/1.70.0 grpc-c/45.0.0": history.Terminated,
-		"durabletask-js grpc-node-js/1.14.0":       history.Terminated,
-		"grpc-dotnet/2.67.0":                       history.Canceled,
-		"grpc-java-netty/1.59.0":                   history.Canceled,
-		"":                                         history.Canceled,
-	} {
-		b := &fake{status: func(api.StatusRequest) (api.Instance, error) {
-			return api.Instance{Status: history.Canceled}, nil
-		}}
-		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs("user-agent", agent))
-		got, err := (&taskHubService{backend: b}).GetInstance(ctx, &durabletask.GetInstanceRequest{InstanceId: "a"})
-		if seen := history.Status(got.GetOrchestrationState().GetOrchestrationStatus()); err != nil || seen != want {
-			t.Errorf("%q sees %v, want %v: %v", agent, seen, want, err)
-		}
-		filter := statusesOf(ctx, []durabletask.OrchestrationStatus{durabletask.OrchestrationStatus_ORCHESTRATION_STATUS_TERMINATED})
-		if slices.Contains(filter, history.Canceled) != (want == history.Terminated) {
-			t.Errorf("%q means %v by Terminated", agent, filter)
-		}
 	}
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { PurgeInstanceCriteria } from "@microsoft/durabletask-js";
 import { counter } from "../code.js";
-import { control, Status } from "../hub.js";
+import { Code, control, Status } from "../hub.js";
 import { message, text } from "../protocol.js";
 
 // populate completes a3, a2 and a1, fails b1 and leaves b2 running, in this order. It also makes an entity.
@@ -76,9 +76,21 @@ export const cases = {
     assert.deepEqual(await ids(hub, { statuses: [Status.TERMINATED] }), ["a", "b"]);
     assert.deepEqual((await hub.client.listInstanceIds({ runtimeStatus: [Status.TERMINATED] })).values, ["a", "b"]);
     assert.match((await hub.events("a")).at(-1).orchestrationStatus, /TERMINATED/);
-    const orchestrationIdReusePolicy = message("OrchestrationIdReusePolicy", { replaceableStatus: [Status.TERMINATED] });
-    await hub.call("startInstance", { instanceId: "b", name: "echoes", orchestrationIdReusePolicy });
+
+    // Later releases of the SDK have the status, and reuse policies. Their requests name it where they mean it.
+    const canceled = 4;
+    const { orchestrationstateList } = await hub.call("queryInstances", { query: message("InstanceQuery", { runtimeStatus: [canceled] }) });
+    assert.deepEqual(orchestrationstateList.map((s) => s.orchestrationstatus), [canceled, canceled]);
+    const replace = (status) =>
+      hub.call("startInstance", {
+        instanceId: "b",
+        name: "echoes",
+        orchestrationIdReusePolicy: message("OrchestrationIdReusePolicy", { replaceableStatus: [status] }),
+      });
+    await assert.rejects(replace(Status.TERMINATED), { code: Code.ALREADY_EXISTS });
+    await replace(canceled);
     await hub.ended("b");
+
     const terminated = new PurgeInstanceCriteria();
     terminated.setCreatedTimeFrom(new Date(0));
     terminated.setRuntimeStatusList([Status.TERMINATED]);
