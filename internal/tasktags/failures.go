@@ -14,7 +14,7 @@ const (
 	holdLimiter    = "RepriseHoldLimiter"
 	outcomeUnknown = "RepriseOutcomeUnknown"
 	canceled       = "RepriseCanceled"
-	// Our TypeScript package reports this for a function that it has interrupted, whatever that has done.
+	// The TypeScript package of release 0.6 reports this for a function that it has interrupted, whatever that has done.
 	attemptCanceled = "AttemptCanceled"
 )
 

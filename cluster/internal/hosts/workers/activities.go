@@ -58,6 +58,9 @@ func (p *Pool) TakeActivity(task contract.ActivityTask, done func(result contrac
 		if r.Gone {
 			p.noteDeath(l, &result)
 		}
+		if lacksEnvelope(result.Failure, task.Name) && p.cfg.BoundInGo(task.Work()) {
+			result.Failure = awaitPortedWorker(l)
+		}
 		p.activityEnded(l, task.Work(), result.Lost)
 		done(result, r.returned)
 	})

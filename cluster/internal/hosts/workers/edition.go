@@ -17,7 +17,9 @@ import (
 
 // Plain code on an SDK cannot clean up after a cancellation. Code that can says so in a wrapper around its custom status:
 // it states an edition, and the first turn records that. The server answers with external events that are in no history.
-// Neither takes the ID of an action, so both kinds of code can replay the same history. See docs/reference/sdk-contract.md.
+// Neither takes the ID of an action, so both kinds of code can replay the same history. The TypeScript package of release
+// 0.6 is such code, and this stays for its runs and workers. That release has the contract, in
+// docs/reference/sdk-contract.md.
 
 const (
 	editionEvent = "reprise.edition"
@@ -60,7 +62,8 @@ func unwrapStatus(status history.Payload) (statusWrapper, error) {
 	return w, nil
 }
 
-// offerEdition tells a worker in the first turn that the server records its edition. A wrapper may ask for that.
+// offerEdition tells a worker in the first turn that the server records its edition. Without that, the package
+// abandons the turn.
 func (x *execution) offerEdition(head *encoder) {
 	if len(x.past) == 0 {
 		head.property(editionEvent, strconv.Itoa(patches.NewestEdition))
