@@ -34,7 +34,7 @@ func (hosted) EarlyEnd(orchestration any) func(error) {
 		if s != o.root {
 			ended = &CanceledError{Reason: "its scope has ended", scopeBorn: s.born}
 		}
-		o.h.Go(func() { o.endBlock(s, err, ended, o.h.Wait) })
+		o.endBlock(s, err, ended, o.h.Wait)
 	}
 }
 

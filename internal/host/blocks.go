@@ -26,6 +26,7 @@ type block struct {
 	bell       engine.Bell
 	helpers    int
 	endEarly   func(error) // nil if the block has no work of its own to end
+	endsEarly  bool        // while that runs
 
 	ended     bool
 	continues bool // as new
@@ -67,7 +68,9 @@ func (r *run) runBlock(b *block, o *reprise.Orchestration, begin fact) error {
 			}
 			next, _ = r.advance(me, f)
 		case b.ended:
-			r.moveTo(begin.source)
+			if r.moveTo(begin.source); b.endsEarly { // the end of the block must not begin a second time
+				r.engine.Wait(func() bool { return !b.endsEarly })
+			}
 			return b.err
 		default:
 			b.idle = true
@@ -86,7 +89,11 @@ func (r *run) end(b *block, output json.RawMessage, err error) {
 	r.open--
 	b.bell.Ring()
 	if b.waiting && b.endEarly != nil { // the wait was that of another task, and may need the end of the block
-		b.endEarly(err)
+		b.endsEarly = true
+		r.engine.Go(func() {
+			b.endEarly(err)
+			b.endsEarly = false
+		})
 	}
 }
 

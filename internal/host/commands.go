@@ -36,7 +36,7 @@ func (s *step) carryOut(b *block, c frame) {
 			b = s.block
 		}
 		self := reprise.NewOrchestrator[any, json.RawMessage](s.engine.Started().Name)
-		s.continueAsNew(b, self.ContinueAsNew(o, payloadOf(c.body), reprise.NextVersion(c.Version)))
+		s.continueAsNew(b, self.ContinueAsNew(o, valueOfBody(c.body), reprise.NextVersion(c.Version)))
 	case "cancel":
 		if len(c.Of) == 0 {
 			o.Cancel(s.errors.errorOf(c.Err))
@@ -64,9 +64,9 @@ func (s *step) carryOut(b *block, c frame) {
 	case "reply":
 		s.reply(c)
 	case "publish":
-		refuseIf(reprise.NewStream[any](c.Name).Publish(o, payloadOf(c.body)))
+		refuseIf(reprise.NewStream[any](c.Name).Publish(o, valueOfBody(c.body)))
 	case "status":
-		refuseIf(o.SetCustomStatus(payloadOf(c.body)))
+		refuseIf(o.SetCustomStatus(valueOfBody(c.body)))
 	case "tag":
 		refuseIf(setTag(o, c))
 	case "log":
@@ -103,11 +103,11 @@ func callFor(o *reprise.Orchestration, c frame) (json.RawMessage, error) {
 	case "detach":
 		return detach(o, c)
 	case "send":
-		return nil, reprise.NewEvent[any](c.Name).Send(o, reprise.InstanceID(c.Instance), payloadOf(c.body))
+		return nil, reprise.NewEvent[any](c.Name).Send(o, reprise.InstanceID(c.Instance), valueOfBody(c.body))
 	case "signal":
 		t := needed(c.Target, "target")
 		at := appendIf(nil, c.Time != 0, reprise.SignalAt(time.UnixMilli(c.Time).UTC()))
-		return nil, operationOf[any](t).Signal(o, t.entityRef(), payloadOf(c.body), at...)
+		return nil, operationOf[any](t).Signal(o, t.entityRef(), valueOfBody(c.body), at...)
 	case "tryEvent":
 		data, ok, err := reprise.NewEvent[json.RawMessage](c.Name).TryReceive(o)
 		if err != nil {
@@ -135,8 +135,8 @@ func detach(o *reprise.Orchestration, c frame) (json.RawMessage, error) {
 	}
 	var err error
 	if c.Name == "" {
-		started.ID, err = d.StartDetached(o, payloadOf(c.body), options...)
-	} else if err = reprise.StartAndSend(o, d, payloadOf(c.body), reprise.NewEvent[any](c.Name), payloadOf(c.Data), options...); err == nil {
+		started.ID, err = d.StartDetached(o, valueOfBody(c.body), options...)
+	} else if err = reprise.StartAndSend(o, d, valueOfBody(c.body), reprise.NewEvent[any](c.Name), valueOfBody(c.Data), options...); err == nil {
 		refuseIf(json.Unmarshal(t.Options, &started))
 	}
 	if err != nil {
@@ -190,14 +190,6 @@ func needed(t *target, field string) target {
 		panic(fmt.Sprintf("a command lacks its field %q", field))
 	}
 	return *t
-}
-
-// payloadOf returns what to pass to the Go API for a body. No value stays no payload, and does not become null.
-func payloadOf(body json.RawMessage) any {
-	if len(body) == 0 {
-		return reprise.None{}
-	}
-	return body
 }
 
 // arrayOf has null for an item without a value.

@@ -39,7 +39,7 @@ func (r *run) futureOf(c frame) *future {
 
 // start begins the call of an activity, a child or an operation.
 func (r *run) start(o *reprise.Orchestration, c frame) *future {
-	t, in := needed(c.Target, "target"), payloadOf(c.body)
+	t, in := needed(c.Target, "target"), valueOfBody(c.body)
 	f := &future{what: fmt.Sprintf("output of %s %q", t.Kind, t.Name)}
 	switch locked := c.Section != 0 && t.Kind == "operation"; {
 	case c.Undo != nil && locked:

@@ -27,7 +27,7 @@ func (r *run) handler(b *block, c frame, kind string) func(json.RawMessage) (any
 		if idle.Err != nil && idle.Err.Unfit {
 			return nil, reprise.NonRetryable(&reprise.PayloadError{What: fmt.Sprintf("input of %s %q", kind, c.Name), Err: errors.New(idle.Err.Message)})
 		}
-		return payloadOf(idle.body), r.errors.errorOf(idle.Err)
+		return valueOfBody(idle.body), r.errors.errorOf(idle.Err)
 	}
 }
 
@@ -67,5 +67,5 @@ func (r *run) reply(c frame) {
 	if f.asked == nil {
 		panic("the code replies to an update that it has not received")
 	}
-	f.asked.Reply(payloadOf(c.body), r.errors.errorOf(c.Err))
+	f.asked.Reply(valueOfBody(c.body), r.errors.errorOf(c.Err))
 }

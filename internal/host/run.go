@@ -63,7 +63,7 @@ func (g *guest) orchestrator(name, version string) func(*reprise.Orchestration, 
 			frame: frame{Op: "run", Name: name, Version: version, body: input},
 			what:  fmt.Sprintf("input of orchestration %q", name),
 		})
-		r.moveTo(engine.Source{Doing: "the end of the orchestrator"})
+		r.moveTo(engine.Source{Doing: "return"})
 		return root.output, err
 	}
 }
@@ -140,9 +140,9 @@ func (r *run) info() runInfo {
 	return info
 }
 
-// messageFits asks the guest about an event or an update, before a wait or a handler gets it.
+// messageFits asks the guest about an event, an update or a result from outside, before a wait or a handler gets it.
 func (g *guest) messageFits(what string, value any) error {
-	for kind, prefix := range map[string]string{"event": "data of event ", "update": "input of update "} {
+	for kind, prefix := range map[string]string{"event": "data of event ", "update": "input of update ", "activity": "output of activity "} {
 		quoted, ok := strings.CutPrefix(what, prefix)
 		name, err := strconv.Unquote(quoted)
 		if !ok || err != nil {

@@ -60,7 +60,7 @@ func withSteps(code func(*reprise.Orchestration, json.RawMessage) (json.RawMessa
 	reprise.Bind(r, tallyAdd, func(_ *reprise.EntityContext, sum *int, n int) (int, error) { *sum += n; return *sum, nil })
 	reprise.Bind(r, reprise.NewOrchestrator[json.RawMessage, any]("main"), func(o *reprise.Orchestration, in json.RawMessage) (any, error) {
 		out, err := code(o, in)
-		return payloadOf(out), err
+		return valueOfBody(out), err
 	})
 	return r
 }
@@ -80,7 +80,8 @@ func story(t *testing.T, code func(*testing.T) func(*reprise.Orchestration, json
 			time.Sleep(30 * time.Second)
 			fmt.Fprintln(&text, "seen:", drive(ctx, c))
 		}
-		status := must(c.Wait(ctx, "it"))
+		must(c.Wait(ctx, "it"))
+		status := must(c.Status(ctx, "it"))
 		for e, err := range c.History(ctx, "it", "") {
 			if refuseIf(err); e.Body.Kind() != history.KindOrchestratorStarted {
 				fmt.Fprintln(&text, history.Describe(e))
@@ -323,7 +324,11 @@ func TestGuestHasTheHistoryOfGo(t *testing.T) {
 				updateSet.Check(o, func(v int) error { return map[int]error{0: errDeclined}[v] })
 				updateSet.Handle(o, func(v int) (int, error) {
 					value = v
-					o.Go(func(o orc) { _ = twoGoCalls(o, stepWork, 1) })
+					first := stepWork.Start(o, 1) // an async function runs up to its first wait
+					o.Go(func(o orc) {
+						_, _ = first.Await(o)
+						_, _ = stepWork.Call(o, 11)
+					})
 					return v, nil
 				})
 				return nil, o.WaitUntil(func() bool { return value > 0 })
