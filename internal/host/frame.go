@@ -38,6 +38,7 @@ type frame struct {
 	Keep     bool     `json:"keep,omitempty"`
 	Delete   bool     `json:"delete,omitempty"`
 	Attempt  int64    `json:"attempt,omitempty"`
+	Run      int64    `json:"run,omitempty"`
 
 	Target     *target  `json:"target,omitempty"`
 	Undo       *target  `json:"undo,omitempty"`

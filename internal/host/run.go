@@ -57,7 +57,7 @@ func (g *guest) orchestrator(name, version string) func(*reprise.Orchestration, 
 			t.close()
 			go t.send(frame{Op: "drop"})
 		})
-		hosted.CheckValues(g.messageFits)
+		hosted.CheckValues(r.messageFits)
 		root := &block{kind: "scope"}
 		err := r.runBlock(root, o, fact{
 			frame: frame{Op: "run", Name: name, Version: version, body: input},
@@ -141,19 +141,16 @@ func (r *run) info() runInfo {
 }
 
 // messageFits asks the guest about an event, an update or a result from outside, before a wait or a handler gets it.
-func (g *guest) messageFits(what string, value any) error {
+func (r *run) messageFits(what string, value any) error {
 	for kind, prefix := range map[string]string{"event": "data of event ", "update": "input of update ", "activity": "output of activity "} {
 		quoted, ok := strings.CutPrefix(what, prefix)
 		name, err := strconv.Unquote(quoted)
 		if !ok || err != nil {
 			continue
 		}
-		switch _, idle := g.ask(frame{Op: "fits", Kind: kind, Name: name, body: *value.(*json.RawMessage)}); {
-		case idle.Err == nil:
-		case idle.Err.Unfit:
+		_, idle := r.talk.guest.ask(frame{Op: "fits", Run: r.talk.number, Kind: kind, Name: name, body: *value.(*json.RawMessage)})
+		if idle.Err != nil && idle.Err.Unfit { // a bug comes again when the code gets the value, and parks the run there
 			return errors.New(idle.Err.Message)
-		default: // the message may be good, so it must not be skipped
-			panic(fmt.Sprintf("check the %s: %s", what, idle.Err.Message))
 		}
 	}
 	return nil
