@@ -32,7 +32,7 @@ func (h *Handle) Refuse() {
 	h.x.cancel.refused++
 	if h.x.cancel.refused >= maxRefused && !h.x.unwinding && h.x.rules.Corrected(patches.EndsLoops) {
 		h.x.panicForLimit(fmt.Sprintf("reprise: endless loop after a cancellation: the orchestrator ignored %d errors in a row that say so, the last one at %s; return the error of the wait or of the step, and do what must still be done in Orchestration.Shielded",
-			maxRefused, h.x.siteOr(callSite)))
+			maxRefused, h.x.guest.siteOr(callSite)))
 	}
 }
 

@@ -53,7 +53,7 @@ func (h *Handle) OnPanic(change func(*history.Failure) *history.Failure) { h.x.o
 // panicFailure returns the failure of code that panicked with v. Call it in the deferred
 // function that recovers.
 func (x *Execution) panicFailure(v any) *history.Failure {
-	stack := x.panicStack()
+	stack := x.guest.panicStack()
 	switch p := v.(type) {
 	case *CoroutinePanic:
 		stack = p.Stack
@@ -121,7 +121,7 @@ func (h *Handle) endLoop() {
 	if x := h.x; x.endPanicked != nil && x.cancel.refused >= maxRefusedAtEnd && !x.unwinding {
 		x.cancel.refused = 0
 		x.panicForLimit(fmt.Sprintf("reprise: endless loop after the end of the orchestrator: a coroutine ignored %d errors in a row that say so, the last one at %s; return the error of the wait or of the step",
-			maxRefusedAtEnd, x.siteOr(callSite)))
+			maxRefusedAtEnd, x.guest.siteOr(callSite)))
 	}
 }
 
@@ -131,7 +131,7 @@ func (x *Execution) runCoroutine(c *coroutine, yield func(struct{}) bool, fn fun
 	c.goroutine = goroutine.Current()
 	defer func() {
 		if v := recover(); v != nil && !x.parksPanic(v) && !x.unwinding && x.err == nil {
-			x.panicked = &CoroutinePanic{Value: guard.Text(v), Stack: x.panicStack()}
+			x.panicked = &CoroutinePanic{Value: guard.Text(v), Stack: x.guest.panicStack()}
 		}
 	}()
 	CallUser(fn)
@@ -219,7 +219,7 @@ const maxWaitSites = 10
 // it waits.
 func (x *Execution) deadlockText() string {
 	const hint = "; to wait for a cancellation, use Orchestration.WaitUntilCanceled"
-	text := "reprise: deadlock: nothing is pending that could wake the orchestrator, which waits at " + x.siteOr(callSite)
+	text := "reprise: deadlock: nothing is pending that could wake the orchestrator, which waits at " + x.guest.siteOr(callSite)
 	if x.wakeAll(); len(x.coroutines) == 0 {
 		return text + hint
 	}

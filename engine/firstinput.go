@@ -84,7 +84,7 @@ func (ic *InputChecks) StopForLostInput(in *FirstInput) {
 		EventIndex: ic.x.historyEvents,
 		Recorded:   fmt.Sprintf("%q began with another input, which is too large for a replay to get; run the release that began it", in.name),
 		Decided:    "a retry or an undo with the input of this release",
-		Site:       cmp.Or(ic.x.siteOr(callSite), endOfProgram),
+		Site:       cmp.Or(ic.x.guest.siteOr(callSite), endOfProgram),
 	})
 	ic.x.blockForever()
 }

@@ -43,21 +43,21 @@ func (g *Guest) close() {
 }
 
 // siteOr returns the source line ("file.ts:12") of the running coroutine. For a program in Go, inGo finds it.
-func (x *Execution) siteOr(inGo func() string) string {
-	if x.guest.name == "" {
+func (g *Guest) siteOr(inGo func() string) string {
+	if g.name == "" {
 		return inGo()
 	}
-	at := x.current.source.At
+	at := g.x.current.source.At
 	return at[strings.LastIndexAny(at, `/\`)+1:]
 }
 
 // panicStack is [PanicStack] for code in any language.
-func (x *Execution) panicStack() string {
-	switch s := x.current.source; {
-	case x.guest.name == "":
+func (g *Guest) panicStack() string {
+	switch s := g.x.current.source; {
+	case g.name == "":
 		return PanicStack()
 	case s.Stack == "" && s.At != "":
-		return x.guest.name + "\n\t" + s.At + "\n"
+		return g.name + "\n\t" + s.At + "\n"
 	default:
 		return s.Stack
 	}

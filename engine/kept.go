@@ -153,7 +153,7 @@ func (kp *KeptSteps) findSame(body history.Body, id int32, intent history.Intent
 			EventIndex: kp.x.historyEvents,
 			Recorded:   fmt.Sprintf(format, intent.Name, history.Shorten(unreadable.problem.Error(), 200)),
 			Decided:    decided,
-			Site:       cmp.Or(kp.x.siteOr(callSite), endOfProgram),
+			Site:       cmp.Or(kp.x.guest.siteOr(callSite), endOfProgram),
 		}))
 		kp.x.blockForever()
 	}

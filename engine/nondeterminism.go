@@ -80,7 +80,7 @@ func (x *Execution) diverge(decided history.Event) {
 	e := &history.NondeterminismError{
 		EventIndex: x.replay.recordedAt + x.replay.cursor,
 		Decided:    history.Describe(decided),
-		Site:       x.siteOr(callSite),
+		Site:       x.guest.siteOr(callSite),
 		OtherOrder: x.replaysOwnEpisode(),
 	}
 	if e.Site == "" {

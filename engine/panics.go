@@ -104,7 +104,7 @@ func (x *Execution) notePanic(v any) bool {
 		return false
 	}
 	if p.found == nil {
-		p.found = &ParkedPanic{Failure: x.panicFailure(""), Site: x.siteOr(panicSite)}
+		p.found = &ParkedPanic{Failure: x.panicFailure(""), Site: x.guest.siteOr(panicSite)}
 	}
 	if v != nil && !p.found.hasValue {
 		p.found.Failure, p.found.hasValue = x.panicFailure(v), true
@@ -165,7 +165,7 @@ func (x *Execution) parkHandler(v any, u *Update) {
 		if reply, ok := r.recorded[r.cursor].Body.(*history.UpdateCompleted); ok && reply.Request == u.Request && reply.Failure == nil {
 			x.fail(&history.NondeterminismError{
 				EventIndex: r.recordedAt + r.cursor, Recorded: history.Describe(r.recorded[r.cursor]),
-				Decided: "a panic in the handler", Site: cmp.Or(x.siteOr(panicSite), endOfProgram),
+				Decided: "a panic in the handler", Site: cmp.Or(x.guest.siteOr(panicSite), endOfProgram),
 			})
 			x.blockForever()
 		}
@@ -180,7 +180,7 @@ func (u Undoing) Panicked(what string) {
 		if note, err := r.recorded[i].Note(); err == nil && note.Undo != nil && note.Undo.Since == u.since && note.Undo.Step == what {
 			x.fail(&history.NondeterminismError{
 				EventIndex: r.recordedAt + i, Recorded: history.Describe(r.recorded[i]),
-				Decided: "a panic in the undo of " + what, Site: cmp.Or(x.siteOr(callSite), endOfProgram),
+				Decided: "a panic in the undo of " + what, Site: cmp.Or(x.guest.siteOr(callSite), endOfProgram),
 			})
 			x.blockForever()
 		}
@@ -196,7 +196,7 @@ func (x *Execution) checkUndoCause(undo *history.UndoNote, recorded history.Even
 	if note, err := recorded.Note(); err == nil && note.Undo != nil && !note.Undo.AfterPanic {
 		x.fail(&history.NondeterminismError{
 			EventIndex: x.replay.recordedAt + x.replay.cursor, Recorded: history.Describe(recorded),
-			Decided: "a panic before the undo of " + undo.Step, Site: cmp.Or(x.siteOr(panicSite), endOfProgram),
+			Decided: "a panic before the undo of " + undo.Step, Site: cmp.Or(x.guest.siteOr(panicSite), endOfProgram),
 		})
 		x.blockForever()
 	}

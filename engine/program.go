@@ -75,7 +75,7 @@ func (x *Execution) block() {
 		case x.describe != nil:
 			*x.describe = x.guest.describe(c)
 		case x.locate:
-			x.locate, x.site = false, x.siteOr(callSite)
+			x.locate, x.site = false, x.guest.siteOr(callSite)
 		default:
 			return
 		}

@@ -313,7 +313,7 @@ func (ic *InputChecks) stopForInput(step askedStep, event int, recorded, why str
 		EventIndex: event,
 		Recorded:   recorded,
 		Decided:    history.Describe(history.Event{ID: ic.x.nextID, Body: step.body}) + ", " + why,
-		Site:       cmp.Or(ic.x.siteOr(callSite), endOfProgram),
+		Site:       cmp.Or(ic.x.guest.siteOr(callSite), endOfProgram),
 		OtherOrder: true,
 	})
 	ic.x.blockForever()
