@@ -1,0 +1,81 @@
+"""The rules for extra and missing fields, as docs/reference/fields.md has them."""
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, replace
+from typing import Any, TypeVar
+
+C = TypeVar("C", bound=type)
+
+
+class Unfit(ValueError):
+    """A value does not fit its type."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(reason)
+        self.reason = reason
+        self.path = ""
+
+    def at(self, step: str | int) -> "Unfit":
+        self.path = (f"[{step}]" if isinstance(step, int) else f".{step}") + self.path
+        return self
+
+    def __str__(self) -> str:
+        return f"{self.path.removeprefix('.')}: {self.reason}" if self.path else self.reason
+
+
+@dataclass(frozen=True)
+class Named:
+    """The stored name of a field: `cents: Annotated[int, Named("amountInCents")]`."""
+
+    name: str
+
+
+def ignore(*names: str) -> Callable[[C], C]:
+    """Lets a class, and all that it contains, drop these stored fields. "*" stands for any."""
+
+    def mark(cls: C) -> C:
+        setattr(cls, "__reprise_ignore__", frozenset(name.lower() for name in names))  # noqa: B010
+        return cls
+
+    return mark
+
+
+@dataclass(frozen=True, slots=True)
+class Reading:
+    """Says what a value is read for, because that decides which fields it may have or lack."""
+
+    whole: bool = False  # it is passed on or stored again, so it must lose no field
+    outside: bool = False  # it is a message, so {} is probably a mistake
+    exact: bool = False  # a union looks for its best member
+    ignored: frozenset[str] = frozenset()
+
+    def inside(self, cls: type) -> "Reading":
+        names = getattr(cls, "__reprise_ignore__", None)
+        return replace(self, ignored=self.ignored | names) if names else self
+
+    def check(self, data: dict[str, Any], extra: Collection[str], missing: list[str], has_fields: bool) -> None:
+        """Refuses an object with these unknown fields, which lacks these required ones."""
+        counted = [k for k in extra if data[k] is not None and k.lower() not in self.ignored]
+        if "*" in self.ignored:
+            counted = []
+        if counted and missing:
+            raise Unfit(f"it has the unknown field {counted[0]!r}, and lacks {missing[0]!r}")
+        if counted and (self.exact or (has_fields and len(extra) == len(data))):
+            raise Unfit(f"it has the unknown field {counted[0]!r}")
+        if self.whole and (lost := [k for k in counted if not _empty(data[k])]):
+            raise Unfit(f"the field {lost[0]!r} would be lost; add it to the type, or list it in @reprise.ignore")
+        if missing:
+            nothing = all(value is None for key, value in data.items() if key not in extra)
+            if self.exact or (nothing and (data or self.outside)):
+                raise Unfit(f"it lacks the field {missing[0]!r}")
+
+
+INPUT = Reading(whole=True)
+RESULT = Reading()
+MESSAGE = Reading(outside=True)
+
+
+def _empty(value: Any) -> bool:
+    if isinstance(value, dict):
+        return all(item != {} and _empty(item) for item in value.values())  # {"a": {}} is a set of Go
+    return not value

@@ -1,0 +1,109 @@
+"""The thread that runs all orchestrators and operations of a worker, one step at a time."""
+
+import asyncio
+import queue
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from ._bindings import Bindings
+from ._connection import Connection, Frame, Header, call_in, pack
+from ._fields import INPUT, MESSAGE, Unfit
+from ._loop import bug_of, watch
+from ._options import Place
+from ._orchestration import Orchestration
+from ._run import Block, Refused, Run, unfit
+from ._typed import dump
+from ._values import shape_of
+
+_PONG = pack({"op": "pong"})
+
+
+class Runs:
+    def __init__(self, connection: Connection, loop: asyncio.AbstractEventLoop, bindings: Bindings) -> None:
+        watch()
+        self._connection, self._loop, self._bindings = connection, loop, bindings
+        self._runs: dict[int, Run] = {}
+        self._inbox: queue.SimpleQueue[Frame | None] = queue.SimpleQueue()  # each run has at most one fact here
+        self._thread = threading.Thread(target=self._serve, name="reprise-runs", daemon=True)
+        self._thread.start()
+
+    def take(self, header: Header, body: bytes) -> None:
+        self._inbox.put((header, body))
+
+    def close(self) -> None:
+        self._inbox.put(None)
+
+    def _serve(self) -> None:
+        while frame := self._inbox.get():
+            header, body = frame
+            try:
+                answer = self._answer(header, body)
+            except BaseException as e:
+                answer = pack({"op": "idle", "to": header.get("to", 0), "err": bug_of(e)})
+            if answer:
+                self._connection.send(answer)
+            del frame, body, answer  # they may be large
+        while self._runs:
+            self._runs.popitem()[1].drop()
+
+    def _answer(self, header: Header, body: bytes) -> bytes:
+        number = header.get("to", 0)
+        match header["op"]:
+            case "resume" | "enter" | "item" | "handle":
+                return self._runs[number].step(header, body)
+            case "run":
+                run = self._runs[number] = Run(number)  # type: ignore[abstract]  # the methods that it lacks refuse
+                return run.step(header, body, lambda: self._begin(run, header, body))
+            case "drop":
+                if dropped := self._runs.pop(number, None):
+                    dropped.drop()
+                return b""
+            case "ping":
+                # The answer passes this thread and the activities' loop, so it proves that both move.
+                call_in(self._loop, self._connection.send, _PONG)
+                return b""
+            case "operate":
+                target = header["target"]
+                return self._bindings.operations[target["entity"], target["name"]]._operate(header, body)
+            case "fits":
+                return _reply(number, lambda: self._check(header, body))
+            case "place":
+                return _reply(number, lambda: self._place(header, body))
+        raise ValueError(f"the host has sent the unknown frame {header['op']!r}")
+
+    def _begin(self, run: Run, fact: Header, body: bytes) -> None:
+        orchestrator = self._bindings.orchestrators[fact["name"], fact.get("version", "")]
+        try:
+            input = orchestrator._input.load(body, INPUT)
+        except Unfit as e:
+            raise Refused(unfit(f"the input of {orchestrator.name}", e)) from None
+
+        def output(value: Any) -> bytes:
+            return dump(orchestrator._output, value, f"the result of {orchestrator.name}")
+
+        run.enter(Block(0), lambda: orchestrator(Orchestration(run), input), output)
+
+    def _check(self, question: Header, body: bytes) -> bytes:
+        kind, name = question["kind"], question["name"]
+        run = self._runs.get(question.get("index", 0))
+        try:
+            if run and (shape := run.messages.get((kind, name))):
+                shape.load(body, MESSAGE)
+        except Unfit as e:
+            raise Refused(unfit(f"the {kind} {name}", e)) from None
+        return b""
+
+    def _place(self, question: Header, body: bytes) -> bytes:
+        name, bindings = question["name"], self._bindings
+        is_job = question["kind"] == "activity"
+        step = bindings.activities[name] if is_job else bindings.orchestrators[name, question.get("version", "")]
+        assert step._place
+        return dump(shape_of(Place), step._place(step._input.load(body, INPUT)), f"the place of {name}")
+
+
+def _reply(number: int, answer: Callable[[], bytes]) -> bytes:
+    try:
+        return pack({"op": "idle", "to": number}, answer())
+    except Refused as e:
+        return pack({"op": "idle", "to": number, "err": e.failure})

@@ -1,0 +1,211 @@
+import enum
+import math
+from dataclasses import dataclass, field
+from datetime import UTC, date, datetime, timedelta
+from decimal import Decimal
+from typing import Annotated, Any, Literal, NewType, NotRequired, TypedDict
+from uuid import UUID
+
+import pydantic
+import pytest
+
+import reprise
+from reprise._fields import INPUT, MESSAGE, RESULT, Reading
+from reprise._values import shape_of
+
+
+class Color(enum.Enum):
+    RED = "red"
+
+
+@dataclass
+class Order:
+    customer: str
+    cents: int
+    note: str | None = None
+
+
+@dataclass
+class Rush(Order):
+    hours: int = 0
+
+
+@dataclass
+class Tree:
+    children: "list[Tree]" = field(default_factory=list)
+
+
+@dataclass
+class Renamed:
+    cents: Annotated[int, reprise.Named("amount")]
+
+
+@reprise.ignore("coupon")
+@dataclass
+class Cart:
+    order: Order
+
+
+@dataclass
+class Painted:
+    name: str
+    color: Color
+
+
+class Row(TypedDict):
+    id: int
+    label: NotRequired[str]
+
+
+class Line(pydantic.BaseModel):
+    price: float
+    paid: bool = False
+
+
+class Invoice(pydantic.BaseModel):
+    lines: list[Line]
+    file: reprise.Blob | None = None
+
+
+class Login(pydantic.BaseModel):
+    password: pydantic.SecretStr
+
+
+UserID = NewType("UserID", int)
+
+
+@pytest.mark.parametrize(
+    ("hint", "value", "stored"),
+    [
+        (None, None, ""),
+        (int | None, None, "null"),
+        (UserID, 2**70, "1180591620717411303424"),
+        (str, "é", '"é"'),
+        (bytes, b"\xff", '"/w=="'),
+        (Decimal, Decimal("1.10"), '"1.10"'),
+        (UUID, UUID(int=1), '"00000000-0000-0000-0000-000000000001"'),
+        (datetime, datetime(2030, 1, 2, tzinfo=UTC), '"2030-01-02T00:00:00Z"'),
+        (date, date(2030, 1, 2), '"2030-01-02"'),
+        (timedelta, timedelta(seconds=1), "1000000000"),
+        (Color, Color.RED, '"red"'),
+        (Literal[1, "a"], 1, "1"),
+        (float | int, 3, "3"),
+        (tuple[int, str], (1, "a"), '[1,"a"]'),
+        (tuple[int, ...], (1, 2), "[1,2]"),
+        (dict[int, Color], {-1: Color.RED}, '{"-1":"red"}'),
+        (Tree, Tree([Tree()]), '{"children":[{"children":[]}]}'),
+        (Renamed, Renamed(1), '{"amount":1}'),
+        (Row, {"id": 1}, '{"id":1}'),
+        (Order | Rush, Rush("a", 1, hours=2), '{"customer":"a","cents":1,"note":null,"hours":2}'),
+        (reprise.Page[Renamed, int], reprise.Page([Renamed(1)], 2), '{"items":[{"amount":1}],"next":2}'),
+        (
+            Invoice,
+            Invoice(lines=[Line(price=1.5)], file=reprise.Blob("b-1")),
+            '{"lines":[{"price":1.5,"paid":false}],"file":"b-1"}',
+        ),
+    ],
+)
+def test_a_value_survives(hint: Any, value: Any, stored: str) -> None:
+    assert shape_of(hint).dump(value).decode() == stored
+    read = shape_of(hint).load(stored.encode(), INPUT)
+    assert (read, type(read)) == (value, type(value))
+
+
+@pytest.mark.parametrize(
+    ("hint", "stored", "how", "value"),
+    [
+        (list[int], "null", INPUT, []),
+        (Order, '{"Customer":"a","Cents":1}', INPUT, Order("a", 1)),
+        (Order, '{"customer":"a"}', INPUT, Order("a", 0)),
+        (Order, '{"customer":"a","cents":null}', INPUT, Order("a", 0)),
+        (Order, "{}", RESULT, Order("", 0)),
+        (Order, '{"customer":"a","cents":1,"x":1}', MESSAGE, Order("a", 1)),
+        (Order, '{"customer":"a","cents":1,"x":{"y":0}}', INPUT, Order("a", 1)),
+        (Cart, '{"order":{"customer":"a","cents":1,"coupon":"x"}}', INPUT, Cart(Order("a", 1))),
+        (Line, '{"price":1,"x":1}', RESULT, Line(price=1)),
+    ],
+)
+def test_extra_and_missing_fields_that_fit(hint: Any, stored: str, how: Reading, value: Any) -> None:
+    assert shape_of(hint).load(stored.encode(), how) == value
+
+
+@pytest.mark.parametrize(
+    ("hint", "stored", "how", "reason"),
+    [
+        (bool, '"false"', MESSAGE, "expected bool, got str"),
+        (bool, "", MESSAGE, "no value"),
+        (int, "true", RESULT, "expected int, got bool"),
+        (int, "1.5", RESULT, "expected int"),
+        (Literal[1], "true", RESULT, "one of 1"),
+        (float, "1e999", RESULT, "not a number"),
+        (Any, "NaN", RESULT, "not a number"),
+        (Decimal, '"NaN"', RESULT, "not a number"),
+        (str, '"\\ud800"', RESULT, "not a valid str"),
+        (datetime, '"2030-01-02T00:00:00"', RESULT, "no time zone"),
+        (list[int], "[1,null]", RESULT, r"\[1\]: expected int"),
+        (tuple[int, int], "[1]", RESULT, "2 items"),
+        (Order, "null", RESULT, "expected Order"),
+        (Order, "{}", MESSAGE, "lacks the field 'customer'"),
+        (Order, '{"cents":null}', RESULT, "lacks the field"),
+        (Order, '{"customer":"a","cent":1}', RESULT, "unknown field 'cent', and lacks 'cents'"),
+        (Tree, '{"x":1}', RESULT, "unknown field 'x'"),
+        (Cart, '{"order":{"customer":"a","cents":1,"x":1}}', INPUT, "order: the field 'x' would be lost"),
+        (Painted, '{"name":"a"}', RESULT, "color: it is missing"),
+        (Line, '{"price":1,"paid":"false"}', RESULT, "paid: Input should be a valid boolean"),
+        (Invoice, '{"lines":[{"price":1,"x":1}]}', INPUT, "'x' would be lost"),
+    ],
+)
+def test_a_stored_value_that_does_not_fit(hint: Any, stored: str, how: Reading, reason: str) -> None:
+    with pytest.raises(reprise.Unfit, match=reason):
+        shape_of(hint).load(stored.encode(), how)
+
+
+def _loop() -> list[Any]:
+    items: list[Any] = []
+    items.append(items)
+    return items
+
+
+@pytest.mark.parametrize(
+    ("hint", "value", "reason"),
+    [
+        (int, True, "expected int, got bool"),
+        (float, math.nan, "not a number"),
+        (Any, {"a": [math.inf]}, r"a\[0\]: inf"),
+        (Any, {1: 2}, "expected str"),
+        (Any, {1}, "a set has no order"),
+        (Any, _loop(), "contains itself"),
+        (date, datetime(2030, 1, 2, tzinfo=UTC), "expected date"),
+        (datetime, datetime(2030, 1, 2), "no time zone"),
+        (list[str], "ab", "expected a list"),
+        (Order, Order("a", "1"), "cents: expected int"),  # type: ignore[arg-type]
+        (Order, Rush("a", 1), "no field 'hours'"),
+        (Row, {"id": 1, "x": 2}, "no field 'x'"),
+        (Row, {}, "id: it is missing"),
+        (Line, Line(price=math.nan), "not a number"),
+        (Login, Login(password=pydantic.SecretStr("a")), "stars"),
+    ],
+)
+def test_a_value_that_cannot_be_stored(hint: Any, value: Any, reason: str) -> None:
+    with pytest.raises(reprise.Unfit, match=reason):
+        shape_of(hint).dump(value)
+
+
+def test_a_declaration_needs_types() -> None:
+    def untyped(order) -> None: ...  # type: ignore[no-untyped-def]
+    def no_result(order: int): ...  # type: ignore[no-untyped-def]
+    def bare(order: dict) -> None: ...  # type: ignore[type-arg]
+
+    for function, reason in (
+        (untyped, "hint for 'order'"),
+        (no_result, "hint for 'return'"),
+        (bare, "type of its items"),
+    ):
+        with pytest.raises(TypeError, match=reason):
+            reprise.activity("a")(function)
+    with pytest.raises(TypeError, match=r"Event\[Data\]"):
+        reprise.Event("approved")
+    with pytest.raises(TypeError, match=r'@reprise.activity\("bare"\)'):
+        reprise.activity(bare)  # type: ignore[arg-type]
+    with pytest.raises(TypeError, match="a duration is a timedelta"):
+        reprise.Activity[int, int]("a", timeout=30)  # type: ignore[arg-type]
