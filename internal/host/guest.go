@@ -19,6 +19,8 @@ type guest struct {
 	in *bufio.Reader
 	// keys open the data of failures. They are set before the first talk, and may be nil.
 	keys *envelope.Keys
+	// relay, if set, gets the frames in place of out. A [testClock] sets it before the first talk.
+	relay func(frame)
 
 	writers atomic.Int32 // that wait for writeMu, or have it
 	writeMu sync.Mutex   // guards out
@@ -44,6 +46,10 @@ func newGuest(in io.Reader, out io.Writer) *guest {
 func (g *guest) send(f frame) {
 	if f.Err != nil && f.Err.Data != nil {
 		f.Err = g.readable(*f.Err)
+	}
+	if g.relay != nil {
+		g.relay(f)
+		return
 	}
 	g.writers.Add(1)
 	g.writeMu.Lock()

@@ -77,7 +77,7 @@ func greet(g *guest, cfg Config) error {
 		return refuse(g, err)
 	}
 	if settings.Test {
-		return refuse(g, errors.New("this host has no test mode"))
+		return runTest(g, cfg.Log)
 	}
 	c, err := cfg.Dial(settings)
 	if err != nil {
