@@ -37,7 +37,8 @@ type EntityCode struct {
 	state  reflect.Type
 	shape  codecs.Shape
 	fields *fieldCheck
-	what   string // names the state in errors
+	fits   func(state any) error // checks a state for code in another language; nil: there is none
+	what   string                // names the state in errors
 	// decode and encode convert the state between a payload and a pointer to its type.
 	decode     func(history.Payload) (any, error)
 	encode     func(any) (history.Payload, error)

@@ -30,6 +30,11 @@ func (c *EntityCode) CheckState(state history.Payload) error {
 	if err == nil {
 		_, err = c.fields.loss(state, valueAt(value), fields.NonEmpty)
 	}
+	if err == nil && c.fits != nil {
+		if err = c.fits(valueAt(value)); err != nil {
+			return &PayloadError{c.what, err}
+		}
+	}
 	return err
 }
 

@@ -28,6 +28,11 @@ func init() {
 		return d.(descriptor).untyped().(orchestrator).declares.apply(in, s)
 	}
 	internalapi.SetupOf = func(r any, name, version string) *internalapi.Setup { return r.(*Registry).setupOf(name, version) }
+	internalapi.CheckStates = func(r any, entity string, fits func(any) error) {
+		if code, ok := r.(*Registry).Entity(entity); ok { // otherwise the registry has an error
+			code.fits = fits
+		}
+	}
 	internalapi.StepOf = func(d any) internalapi.Step { return d.(descriptor).untyped().fakedStep() }
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/attemptmarks"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // attempt is a call of an activity of the guest. One goroutine handles its frames, in their order.
@@ -30,7 +31,7 @@ type attemptInfo struct {
 	Key        string             `json:"key"`
 	StepKey    string             `json:"stepKey,omitempty"`
 	Number     int                `json:"number"`
-	Fence      reprise.Fence      `json:"fence"`
+	Fence      string             `json:"fence"`
 	InstanceID reprise.InstanceID `json:"instanceId"`
 	TaskHub    history.TaskHub    `json:"taskHub"`
 	Progress   json.RawMessage    `json:"progress,omitempty"`
@@ -49,7 +50,7 @@ func (g *guest) runAttempt(ctx context.Context, name string, input json.RawMessa
 	defer cancel(errAttemptOver)
 	a := &attempt{talk: g.open(0), ctx: ctx}
 	a.send(frame{Op: "attempt", Name: name, body: input, Info: attemptInfo{
-		Key: about.Key, StepKey: about.StepKey, Number: about.Number, Fence: about.Fence,
+		Key: about.Key, StepKey: about.StepKey, Number: about.Number, Fence: about.Fence.String(),
 		InstanceID: about.Instance, TaskHub: about.TaskHub, Progress: progress,
 	}})
 	end := a.follow()
@@ -59,15 +60,11 @@ func (g *guest) runAttempt(ctx context.Context, name string, input json.RawMessa
 	case a.refused != nil:
 		return nil, a.refused
 	case f.Unfit:
-		return nil, unfitInput(name, f)
+		return nil, &internalapi.Unfit{Err: errors.New(f.Message)}
 	case f.Bug:
 		return nil, &reprise.PanicError{Value: f.Message, Stack: f.Stack}
 	}
 	return nil, a.errorOf(end.Err)
-}
-
-func unfitInput(name string, f *failure) error {
-	return reprise.NonRetryable(&reprise.PayloadError{What: fmt.Sprintf("input of activity %q", name), Err: errors.New(f.Message)})
 }
 
 // follow handles the frames of the attempt, and returns its last one.

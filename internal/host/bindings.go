@@ -8,6 +8,8 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -30,7 +32,7 @@ func (s *session) bind(b bindings) (*reprise.Registry, error) {
 		}
 	}
 	for _, o := range b.Orchestrators {
-		note("orchestration", o.Name, bindOrchestrator(s.guest, r, o, s.guest.orchestrator(o.Name, o.Version)))
+		note("orchestration", o.Name, s.guest.bindOrchestrator(r, o))
 	}
 	for _, a := range b.Activities {
 		note("activity", a.Name, s.bindActivity(r, a))
@@ -59,20 +61,30 @@ type orchestratorSpec struct {
 	Places  bool       `json:"places"`
 }
 
-func bindOrchestrator[Out any](g *guest, r *reprise.Registry, spec orchestratorSpec, fn func(*reprise.Orchestration, json.RawMessage) (Out, error)) error {
-	d := reprise.NewOrchestrator[json.RawMessage, Out](spec.Name).Version(spec.Version)
+func (g *guest) bindOrchestrator(r *reprise.Registry, spec orchestratorSpec) error {
+	d := reprise.NewOrchestrator[json.RawMessage, any](spec.Name).Version(spec.Version)
 	question := frame{Op: "place", Kind: "orchestrator", Name: spec.Name, Version: spec.Version}
 	if spec.Queue != nil {
 		q, err := spec.Queue.queue()
 		if err != nil {
 			return err
 		}
-		d = d.InQueue(q, g.placer(question, spec.Places))
+		d = d.InQueue(q, func(in json.RawMessage) reprise.Place {
+			if !spec.Places {
+				return reprise.Place{}
+			}
+			return g.place(question, in).inQueue()
+		})
 	}
 	if spec.Places {
 		d = d.WithTags(func(in json.RawMessage) map[string]string { return g.place(question, in).Tags })
 	}
-	if reprise.Bind(r, d, fn); spec.Default {
+	run := g.orchestrator(spec.Name, spec.Version)
+	reprise.Bind(r, d, func(o *reprise.Orchestration, in json.RawMessage) (any, error) {
+		out, err := run(o, in)
+		return valueOfBody(out), err
+	})
+	if spec.Default {
 		reprise.DefaultVersion(r, d)
 	}
 	return nil
@@ -85,23 +97,14 @@ type placement struct {
 	Tags     map[string]string `json:"tags"`
 }
 
-// placer returns nil unless the guest places its runs.
-func (g *guest) placer(question frame, places bool) func(json.RawMessage) reprise.Place {
-	if !places {
-		return nil
-	}
-	return func(in json.RawMessage) reprise.Place {
-		p := g.place(question, in)
-		return reprise.Place{Key: p.Key, Priority: p.Priority}
-	}
-}
+func (p placement) inQueue() reprise.Place { return reprise.Place{Key: p.Key, Priority: p.Priority} }
 
 // place panics if the guest has no answer, which parks the run.
 func (g *guest) place(question frame, input json.RawMessage) (p placement) {
 	question.body = input
 	_, idle := g.ask(question)
 	if idle.Err != nil {
-		panic(fmt.Sprintf("find the queue key and the tags of %q: %s", question.Name, idle.Err.Message))
+		panic(fmt.Sprintf("find the queue key and the tags of %q: %s", question.Name, bugText(idle)))
 	}
 	if err := decodeStrictly(idle.body, &p); err != nil {
 		panic(fmt.Sprintf("read the queue key and the tags of %q: %v", question.Name, err))
@@ -139,27 +142,43 @@ func (s *session) bindActivity(r *reprise.Registry, spec activitySpec) error {
 			return page, nil
 		})
 	}
-	// Only Raw can be no payload for one attempt, and a value for another.
 	return bindActivityAs(s.guest, r, spec, func(result json.RawMessage) (reprise.Raw, error) {
 		payload, err := reprise.EncodePayload(s.codec, output, valueOfBody(result))
 		return reprise.Raw(payload), err
 	})
 }
 
+// bindActivityAs takes the input as Raw, and most results, too. With json.RawMessage, a job would turn no value into null.
 func bindActivityAs[Out any](g *guest, r *reprise.Registry, spec activitySpec, convert func(json.RawMessage) (Out, error)) error {
 	opts, err := target{Options: spec.Options}.activityOptions()
 	if err != nil {
 		return err
 	}
-	d := reprise.NewActivity[json.RawMessage, Out](spec.Name, opts...)
+	d := reprise.NewActivity[reprise.Raw, Out](spec.Name, opts...)
+	decode := func(in reprise.Raw) (json.RawMessage, error) {
+		return reprise.DecodePayload[json.RawMessage](r.Codec(), fmt.Sprintf("input of activity %q", spec.Name), history.Payload(in))
+	}
 	if spec.Queue != nil {
 		q, err := spec.Queue.queue()
 		if err != nil {
 			return err
 		}
-		d = d.JobsInQueue(q, g.placer(frame{Op: "place", Kind: "activity", Name: spec.Name}, spec.Places))
+		d = d.JobsInQueue(q, func(payload reprise.Raw) reprise.Place {
+			if !spec.Places {
+				return reprise.Place{}
+			}
+			in, err := decode(payload)
+			if err != nil {
+				panic(err)
+			}
+			return g.place(frame{Op: "place", Kind: "activity", Name: spec.Name}, in).inQueue()
+		})
 	}
-	reprise.Bind(r, d, func(ctx context.Context, in json.RawMessage) (out Out, _ error) {
+	reprise.Bind(r, d, func(ctx context.Context, payload reprise.Raw) (out Out, _ error) {
+		in, err := decode(payload)
+		if err != nil {
+			return out, &internalapi.Unfit{Err: errors.Unwrap(err)}
+		}
 		result, err := g.runAttempt(ctx, spec.Name, in)
 		if err != nil {
 			return out, err

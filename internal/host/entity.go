@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 type entitySpec struct {
@@ -32,7 +33,25 @@ func (g *guest) bindEntity(r *reprise.Registry, spec entitySpec) error {
 				return g.operate(e, &target{Kind: "operation", Entity: spec.Name, Key: e.Key(), Name: name}, state, in)
 			})
 	}
+	internalapi.CheckStates(r, spec.Name, func(stored any) error {
+		state := stored.(json.RawMessage)
+		if isAbsent(state) {
+			return nil
+		}
+		if _, idle := g.ask(frame{Op: "fits", Kind: "state", Name: spec.Name, body: state}); idle.Err != nil {
+			return errors.New(idle.Err.Message)
+		}
+		return nil
+	})
 	return nil
+}
+
+// bugText has the source line in it. Outside of a run, the stack of a panic is that of the host.
+func bugText(idle frame) string {
+	if idle.At == "" {
+		return idle.Err.Message
+	}
+	return fmt.Sprintf("%s (at %s)", idle.Err.Message, idle.At)
 }
 
 func (g *guest) operate(e *reprise.EntityContext, t *target, state *json.RawMessage, input json.RawMessage) (any, error) {
@@ -44,9 +63,9 @@ func (g *guest) operate(e *reprise.EntityContext, t *target, state *json.RawMess
 	switch f := idle.Err; {
 	case f == nil:
 	case f.Unfit:
-		return nil, unfitInput(t.Name, f)
+		return nil, &internalapi.Unfit{State: idle.Kind == "state", Err: errors.New(f.Message)}
 	case f.Bug:
-		panic(f.Message)
+		panic(bugText(idle))
 	default:
 		return nil, f.asError(nil)
 	}

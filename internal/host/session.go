@@ -196,6 +196,10 @@ func callFailure(err error) *failure {
 	case code != api.CodeInternal:
 	case ofCode:
 		code = api.CodeFailed
+	case errors.Is(err, reprise.ErrCanceled): // the attempt has ended that made the call
+		code = api.CodeCanceled
+	case errors.Is(err, reprise.ErrTimeout):
+		code = api.CodeTimeout
 	case errors.Is(err, reprise.ErrTooLarge):
 		code = api.CodeTooLarge
 	case errors.Is(err, reprise.ErrNoBlob):

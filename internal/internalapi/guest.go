@@ -28,3 +28,6 @@ type Hosted interface {
 
 // Host returns the [Hosted] of a *reprise.Orchestration.
 var Host func(orchestration any) Hosted
+
+// CheckStates sets a further check of preflight for the states of an entity that a *reprise.Registry binds.
+var CheckStates func(registry any, entity string, fits func(state any) error)
