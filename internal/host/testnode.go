@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,11 +27,17 @@ import (
 func runTest(outside *guest, log *slog.Logger) error {
 	outside.send(frame{Op: "hello", Version: layout.Release})
 	return simulate(outside, func(t *testing.T, g *guest) error {
-		b := &testBackend{t: t, log: log, settling: make(chan struct{}, 1)}
+		b := &testBackend{test: &guestTest{TB: t, log: log}, started: make(chan struct{}), settling: make(chan struct{}, 1)}
+		b.test.failed, b.test.fail = context.WithCancelCause(context.Background())
+		b.stopped, b.stop = context.WithCancelCause(context.Background())
 		s := newSession(g, b, reprise.JSON, log)
 		s.handlers["sleep"], s.handlers["now"] = b.sleep, tellTime
 		for name, handle := range s.handlers {
-			if name != "serve" && name != "stop" {
+			switch name {
+			case "serve":
+				s.handlers[name] = b.keepError(handle)
+			case "stop":
+			default:
 				s.handlers[name] = b.watched(handle)
 			}
 		}
@@ -38,57 +45,61 @@ func runTest(outside *guest, log *slog.Logger) error {
 	})
 }
 
-// testBackend is the [backend] of a test. Each serve gets a new node.
+// testBackend is the [backend] of a test. It has one node, which serve starts.
 type testBackend struct {
-	t        *testing.T
-	log      *slog.Logger
+	test     *guestTest
+	node     *reprisetest.Node
+	started  chan struct{}   // is closed when node is set
+	stopped  context.Context // its cause is the error for later requests
+	stop     context.CancelCauseFunc
 	settling chan struct{} // has a value during synctest.Wait, which allows one caller
-
-	mu   sync.Mutex // guards test
-	test *guestTest // nil unless a node runs
 }
 
+// keepError gives the error of serve, such as a wrong binding, to the requests that follow it.
+func (b *testBackend) keepError(serve func(*request) (json.RawMessage, error)) func(*request) (json.RawMessage, error) {
+	return func(r *request) (json.RawMessage, error) {
+		_, err := serve(r)
+		b.stop(cmp.Or(err, errTestOver))
+		return nil, err
+	}
+}
+
+var errTestOver = invalid(errors.New("the node of this test has stopped"))
+
 func (b *testBackend) serve(ctx context.Context, s serving) error {
-	t := &guestTest{TB: b.t, log: b.log}
-	t.failed, t.fail = context.WithCancelCause(context.Background())
-	started := make(chan struct{})
+	if b.stopped.Err() != nil {
+		return errTestOver
+	}
+	t, ended := b.test, make(chan struct{})
 	go func() { // Fatalf ends the goroutine
-		defer close(started)
-		t.node = reprisetest.Start(t, s.registry, reprisetest.Labels(s.spec.Labels))
+		defer close(ended)
+		b.node = reprisetest.Start(t, s.registry, reprisetest.Labels(s.spec.Labels))
 	}()
-	<-started
+	<-ended
 	defer t.cleanUp()
-	if t.node != nil {
-		b.set(t)
-		defer b.set(nil)
+	if b.node != nil {
+		close(b.started)
 		s.connected(nil)
 		<-ctx.Done()
+		b.stop(errTestOver)
+		b.settle() // a turn that is under way may still park its run
 	}
 	return t.untold()
 }
 
-func (b *testBackend) set(t *guestTest) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.test = t
+// awaitNode lets a guest send requests right after serve.
+func (b *testBackend) awaitNode() error {
+	select {
+	case <-b.started:
+	case <-b.stopped.Done():
+	case <-time.After(time.Hour): // of simulated time; a start takes seconds
+		return invalid(errors.New("the test has no node; send serve first"))
+	}
+	return context.Cause(b.stopped)
 }
 
-func (b *testBackend) running() (*guestTest, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.test == nil {
-		return nil, invalid(errors.New("the node of this test does not run; make calls after its start, and before its end"))
-	}
-	return b.test, nil
-}
-
-func (b *testBackend) client() (*client.Client, error) {
-	t, err := b.running()
-	if err != nil {
-		return nil, err
-	}
-	return t.node.Client(), nil
-}
+// client needs [testBackend.awaitNode] first.
+func (b *testBackend) client() (*client.Client, error) { return b.node.Client(), nil }
 
 // watched makes a request of the test fail with the first fault that the node has found.
 func (b *testBackend) watched(handle func(*request) (json.RawMessage, error)) func(*request) (json.RawMessage, error) {
@@ -96,10 +107,10 @@ func (b *testBackend) watched(handle func(*request) (json.RawMessage, error)) fu
 		if r.attempt != nil {
 			return handle(r)
 		}
-		t, err := b.running()
-		if err != nil {
+		if err := b.awaitNode(); err != nil {
 			return nil, err
 		}
+		t := b.test
 		if t.Failed() {
 			return nil, t.tell()
 		}
@@ -128,10 +139,15 @@ func (b *testBackend) sleep(r *request) (json.RawMessage, error) {
 	if !chans.Sleep(r.ctx, p.Duration.get()) {
 		return nil, context.Cause(r.ctx)
 	}
+	b.settle()
+	return nil, nil
+}
+
+// settle returns when nothing is left to do at this time.
+func (b *testBackend) settle() {
 	b.settling <- struct{}{}
 	synctest.Wait()
 	<-b.settling
-	return nil, nil
 }
 
 func tellTime(*request) (json.RawMessage, error) { return json.Marshal(time.Now().UnixMilli()) }
@@ -140,7 +156,6 @@ func tellTime(*request) (json.RawMessage, error) { return json.Marshal(time.Now(
 type guestTest struct {
 	testing.TB
 	log    *slog.Logger
-	node   *reprisetest.Node
 	failed context.Context // its cause is the first fault
 	fail   context.CancelCauseFunc
 

@@ -27,7 +27,14 @@ type unitTest struct {
 	code                   func(step int, fact frame) []frame
 }
 
+// start does not wait for the node.
 func (u *unitTest) start(t *testing.T) *unitTest {
+	u.greet(t)
+	u.serve = u.send(0, "serve", `{}`, `{"bindings": {"orchestrators": [{"name": "flow"}], "activities": [{"name": "work"}]}}`)
+	return u
+}
+
+func (u *unitTest) greet(t *testing.T) *unitTest {
 	hostIn, toHost := io.Pipe()
 	fromHost, hostOut := io.Pipe()
 	u.t, u.host = t, newGuest(fromHost, toHost)
@@ -56,10 +63,6 @@ func (u *unitTest) start(t *testing.T) *unitTest {
 		}
 	})
 	go u.mainLoop(facts)
-	u.serve = u.send(0, "serve", `{}`, `{"bindings": {"orchestrators": [{"name": "flow"}], "activities": [{"name": "work"}]}}`)
-	if f := u.receive(u.serve); f.Op != "item" {
-		t.Fatalf("serve: %+v", f.Err)
-	}
 	return u
 }
 
@@ -285,16 +288,49 @@ func TestAStopEndsRunningAttempts(t *testing.T) {
 				began <- struct{}{}
 				return activity(u, a)
 			}}
-			u.start(t).startRun()
+			u.receive(u.start(t).serve)
+			u.startRun()
 			<-began
 			u.ask("stop", `{}`)
 			if got := u.answer(u.serve); got != "" {
 				t.Error(got)
 			}
-			if got := u.ask("status", theRun); !strings.Contains(got, "does not run") {
+			if got := u.ask("status", theRun); !strings.Contains(got, "has stopped") {
 				t.Error(got)
 			}
 		})
+	}
+}
+
+func TestRequestsWithoutANode(t *testing.T) {
+	u := new(unitTest).greet(t)
+	if got := u.ask("now", `{}`); !strings.Contains(got, "send serve first") {
+		t.Error(got)
+	}
+	u.send(0, "serve", `{}`, `{"bindings": {"activitis": []}}`)
+	if got := u.ask("now", `{}`); !strings.Contains(got, "activitis") {
+		t.Error(got)
+	}
+}
+
+func TestAStopTellsAnUnseenFault(t *testing.T) {
+	proceed := make(chan struct{})
+	u := &unitTest{code: awaiting(startOf("work", `{}`), ""), activity: func(*unitTest, *talk) frame { <-proceed; return returning("7") }}
+	healthy, failed := u.code, make(chan struct{}, 10)
+	u.code = func(step int, f frame) []frame {
+		if step == 0 {
+			return healthy(step, f)
+		}
+		failed <- struct{}{}
+		return buggyCode(step, f)
+	}
+	u.receive(u.start(t).serve)
+	u.startRun()
+	close(proceed)
+	<-failed
+	u.ask("stop", `{}`)
+	if got := u.answer(u.serve); !strings.Contains(got, "order is undefined") {
+		t.Error(got)
 	}
 }
 
@@ -323,7 +359,8 @@ func TestFaultsFailRequests(t *testing.T) {
 				}
 				return frame{Op: "return", Err: &failure{Message: "the service is down"}}
 			}}
-			u.start(t).ask("start", `{"name": "flow", "id": "run"}`) // the fault may come first
+			u.receive(u.start(t).serve)
+			u.ask("start", `{"name": "flow", "id": "run"}`) // the fault may come first
 			got := u.ask("result", theRun)
 			t.Log(got)
 			if !strings.Contains(got, c.want) || strings.Contains(got, "reprise.N") || strings.Contains(got, "reprisetest") {
