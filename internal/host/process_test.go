@@ -102,7 +102,7 @@ func TestTheCommand(t *testing.T) {
 		if infoOf(again, "key") != infoOf(first, "key") {
 			t.Errorf("got %v after %v", again.Info, first.Info)
 		}
-		next.answer(again, returning("1"))
+		next.answer(again, returnOf("1"))
 		next.ask("result", `{"id": "lost"}`, "").gives("1")
 	})
 
@@ -116,7 +116,7 @@ func TestTheCommand(t *testing.T) {
 				t.Fatal(err)
 			}
 			p.next("stopping")
-			p.answer(attempt, returning("1"))
+			p.answer(attempt, returnOf("1"))
 			serving.value()
 			serving, _ = p.serve("", workBinding) // for the last turn of the job
 			result.gives("1")

@@ -231,7 +231,7 @@ func (s *scripted) awaitText(operation, request, text string) {
 
 func infoOf(attempt frame, field string) any { return attempt.Info.(map[string]any)[field] }
 
-func returning(value string) frame { return frame{Op: "return", body: bodyOf(value)} }
+func returnOf(value string) frame { return frame{Op: "return", body: bodyOf(value)} }
 
 func awaitAnswer(t *testing.T, text string, get func() string) {
 	t.Helper()

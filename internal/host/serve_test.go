@@ -35,14 +35,14 @@ func TestValuesPassAsTheyAre(t *testing.T) {
 		if string(attempt.body) != value || infoOf(attempt, "instanceId") != id {
 			t.Errorf("%s: got %.100q with %v", id, attempt.body, attempt.Info)
 		}
-		s.answer(attempt, returning(value))
+		s.answer(attempt, returnOf(value))
 		result.gives(value)
 	}
 	if f := s.ask("start", `{"name": "activity:work"}`, "["+largest+"]").fails("invalid"); !slices.Contains(f.Codes, "reprise.too_large") {
 		t.Errorf("got %+v", f)
 	}
 	result := s.job("larger", "work", "")
-	s.answer(s.next("attempt"), returning("["+largest+"]"))
+	s.answer(s.next("attempt"), returnOf("["+largest+"]"))
 	if f := result.next("reply").Err; f == nil || !slices.Contains(f.Codes, "reprise.too_large") {
 		t.Errorf("got %+v", f)
 	}
@@ -119,7 +119,7 @@ func TestAnAttemptHearsOfItsEndAndOfAStop(t *testing.T) {
 	attempt = s.next("attempt")
 	s.ask("stop", "", "").value()
 	s.next("stopping")
-	s.answer(attempt, returning("1"))
+	s.answer(attempt, returnOf("1"))
 	serving.value()
 	s.serve("", workBinding) // for the last turn of the job
 	result.gives("1")
@@ -185,7 +185,7 @@ func TestEntities(t *testing.T) {
 	}
 	// Both attempts signal, and the entity gets one signal.
 	result := s.job("a", "work", "")
-	for _, end := range []frame{{Op: "return", Err: &failure{Message: "trouble"}}, returning("")} {
+	for _, end := range []frame{{Op: "return", Err: &failure{Message: "trouble"}}, returnOf("")} {
 		attempt := s.next("attempt")
 		s.askIn(attempt, "signal", add, "1").value()
 		if end.Err != nil {
@@ -230,7 +230,7 @@ func TestQueuesVersionsAndSchedules(t *testing.T) {
 	if f.Op != "run" || f.Version != "2" {
 		t.Fatalf("got %+v", f)
 	}
-	s.answer(f, returning(""), frame{Op: "idle"})
+	s.answer(f, returnOf(""), frame{Op: "idle"})
 	s.ask("result", `{"id": "a"}`, "").gives("")
 	if got := s.ask("status", `{"id": "a"}`, "").value(); !strings.Contains(got, `"region":"eu"`) || !strings.Contains(got, `"orders"`) {
 		t.Errorf("got %s", got)
@@ -252,11 +252,11 @@ func TestABatchReadsTheGuestsPages(t *testing.T) {
 		switch f := s.next("attempt"); {
 		case f.Name == "work":
 			items = append(items, string(f.body))
-			s.answer(f, returning(""))
+			s.answer(f, returnOf(""))
 		case string(f.body) == `"2"`:
-			s.answer(f, returning(`{"items": [3], "next": null}`))
+			s.answer(f, returnOf(`{"items": [3], "next": null}`))
 		default:
-			s.answer(f, returning(`{"items": [1, 2], "next": "2"}`))
+			s.answer(f, returnOf(`{"items": [1, 2], "next": "2"}`))
 		}
 	}
 	s.ask("result", `{"id": "a"}`, "").value()
@@ -322,7 +322,7 @@ func TestABlockedGuestIsNotReadyAndGetsNoWork(t *testing.T) {
 	awaitAnswer(t, "1 take no work", func() string { return describeWorkers(t, node.Client()) })
 	result := s.job("a", "work", "")
 	s.block(false)
-	s.answer(s.next("attempt"), returning("1"))
+	s.answer(s.next("attempt"), returnOf("1"))
 	result.gives("1")
 	awaitAnswer(t, "200 OK", func() string { return probe(health) })
 	s.ask("stop", "", "").value()
