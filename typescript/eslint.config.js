@@ -1,22 +1,21 @@
 // "npm run lint" runs this from the root of the repository, so that it also covers the example.
 // typescript-eslint needs the API of TypeScript 6, so package.json installs that beside the compiler.
 import js from "@eslint/js";
+import { recommended } from "@reprise-run/sdk/eslint";
 import { defineConfig, globalIgnores } from "eslint/config";
 import ts from "typescript-eslint";
 
 export default defineConfig(
   globalIgnores(["**/dist"]),
   js.configs.recommended,
-  { files: ["**/*.js"], languageOptions: { globals: { console: "readonly", process: "readonly" } } },
+  recommended,
   {
     files: ["**/*.ts"],
     extends: [ts.configs.strictTypeChecked],
     languageOptions: { parserOptions: { projectService: true } },
     rules: {
-      "@typescript-eslint/no-confusing-void-expression": ["error", { ignoreArrowShorthand: true }],
+      "@typescript-eslint/no-confusing-void-expression": "off", // "return f()" ends a function early
       "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
-      // The SDK takes only async generators as orchestrators, and these must not await anything.
-      "@typescript-eslint/require-await": "off",
       // The test runner waits for its tests.
       "@typescript-eslint/no-floating-promises": [
         "error",

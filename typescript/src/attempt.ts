@@ -1,210 +1,184 @@
-import { type Connection, isTransient, pause } from "./connection.ts";
-import { asError, AttemptCanceled, RepriseDoNotRetry, RequestError } from "./errors.ts";
-import { type ActivityOptions, milliseconds } from "./options.ts";
-import { RepriseOutcomeUnknown } from "./outcomes.ts";
-import { Writer } from "./writer.ts";
+import { Client } from "./client.ts";
+import { failureOf, stepError, unfitOrBug } from "./errors.ts";
+import { type Failure, type Frame, parseBody } from "./frames.ts";
+import type { Host } from "./host.ts";
+import { Codec, type MaybeSchema, type Received, type Schema, toJson } from "./schema.ts";
 
-/** What the function of an activity gets beside its input. */
-export interface Attempt {
-  readonly instanceId: string;
-  /** An idempotency key: the same for all attempts of this call, and for no other call. */
-  readonly key: string;
-  /** Counts the attempts from 1. One that runs again after a crash or a failover may keep its number. */
+interface AttemptInfo {
+  key?: string;
+  stepKey?: string;
+  number?: number;
+  fence?: string;
+  instanceId?: string;
+  taskHub?: string;
+  progress?: unknown;
+}
+
+const maxUnconfirmedBytes = 64 << 20;
+const busyPipeBytes = 1 << 20;
+
+/** The first argument of an activity. */
+export class Attempt {
+  /** 1 for the first attempt. */
   readonly number: number;
-  /** The last progress that an earlier attempt has saved, or undefined. */
-  readonly progress: unknown;
-  /**
-   * Is aborted when the attempt is over: canceled, timed out, given to another worker, or ended, or its worker has
-   * stopped. The worker asks once a second. With a heartbeatTimeout, it asks only with your heartbeats and writes.
-   */
-  readonly signal: AbortSignal;
-  /**
-   * Reports that the attempt is alive. It does not wait, so call it as often as you like. The newest progress is
-   * saved once a second, and when the attempt fails. Once the signal is aborted, it has no effect.
-   */
-  readonly heartbeat: (progress?: unknown) => void;
-  /** Stream.write without types. */
-  readonly write: (stream: string, item: unknown) => Promise<void>;
-}
+  /** A text that sorts in the order of the attempts. */
+  readonly fence: string;
+  readonly instanceId: string;
+  readonly taskHub: string;
 
-/** The input of an activity that is called with the tag reprise.envelope. */
-export interface Envelope {
-  input: unknown;
-  key: string;
-  token: string;
-  attempt: number;
-  progress: unknown;
-  edition?: number;
-}
+  /** @internal */
+  readonly conversation: number;
 
-/** Like a panic in Go, these errors do not say that nothing has happened. fetch reports a lost answer as a TypeError. */
-const accidents = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError", "TimeoutError", "AbortError"]);
+  readonly #host: Host;
+  readonly #info: AttemptInfo;
+  readonly #used = new Set<string>();
+  readonly #abort = new AbortController();
+  readonly #stopping = new AbortController();
+  readonly #writes = new Map<number, PromiseWithResolvers<void> & { bytes: number }>();
+  #lastWrite = 0;
+  #unconfirmedBytes = 0;
+  #writeError: Error | undefined;
+  /** The newest heartbeat, while the pipe is too busy for it. */
+  #heartbeat: { progress: string | undefined } | undefined;
+  #returned = false;
 
-export function isEnvelope(value: unknown): value is Envelope {
-  const e = value as Partial<Envelope> | null | undefined;
-  return typeof e?.key === "string" && typeof e.token === "string" && typeof e.attempt === "number" && "input" in e;
-}
-
-/** Runs one attempt, and sends its heartbeats and stream items. */
-export class Runner {
-  readonly #connection: Connection;
-  readonly #envelope: Envelope;
-  readonly #options: ActivityOptions;
-  readonly #over = new AbortController();
-  readonly #writer = new Writer((stream, index, items) =>
-    this.#post("streams", `,"stream":${JSON.stringify(stream)},"index":${index},"items":[${items.join()}]`),
-  );
-  #beating: Promise<void> | undefined;
-  /** Ends the heartbeats, but lets the one on its way arrive. */
-  readonly #returned = new AbortController();
-  #due = false;
-  #polls = false;
-  #keeping = false;
-  /** When the function has begun, or has last sent a heartbeat or an item. */
-  #aliveAt = performance.now();
-  /** The progress that is not saved yet, as JSON. */
-  #unsaved: string | undefined;
-
-  constructor(connection: Connection, envelope: Envelope, options: ActivityOptions) {
-    this.#connection = connection;
-    this.#envelope = envelope;
-    this.#options = options;
+  /** @internal */
+  constructor(host: Host, to: number, info: AttemptInfo) {
+    this.#host = host;
+    this.conversation = to;
+    this.number = info.number ?? 1;
+    this.fence = info.fence ?? "";
+    this.instanceId = info.instanceId ?? "";
+    this.taskHub = info.taskHub ?? "";
+    this.#info = info;
   }
 
-  /** An attempt that may be stale begins only after the cluster has accepted a heartbeat for it. */
-  async run<T>(instanceId: string, work: (attempt: Attempt) => T | Promise<T>, mayBeStale = false): Promise<T> {
-    const { signal } = this.#over;
-    let succeeded = false;
+  /** The idempotency key, which is the same for all attempts of one call. */
+  get key(): string {
+    this.#use("key");
+    return this.#info.key ?? "";
+  }
+
+  /** In an undo, the key of the step that it undoes. */
+  get stepKey(): string {
+    this.#use("key");
+    return this.#info.stepKey ?? "";
+  }
+
+  /** Is aborted when the attempt is not needed any more. Pass it to your requests. */
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  /** Is aborted when a planned stop of the worker begins. */
+  get stopping(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  /** A client whose messages are not repeated by a later attempt. */
+  get client(): Client {
+    return Client.through(() => this.#host, this.conversation);
+  }
+
+  /** Returns what an earlier attempt has saved with a heartbeat, or undefined. */
+  readonly progress = <S extends Schema>(schema: S): Received<S> | undefined => {
+    this.#use("progress");
+    const { progress } = this.#info;
+    return progress === undefined ? undefined : new Codec(schema, "result", "the progress").decode(progress);
+  };
+
+  /** Returns the token with which another program completes the call, after the function has thrown ResultPending. */
+  readonly token = async (): Promise<string> => parseBody(await this.#host.request({ name: "token", attempt: this.conversation })) as string;
+
+  /** Says that the attempt is alive, and saves its progress. */
+  readonly heartbeat = (progress?: unknown): void => {
+    this.#heartbeat = { progress: toJson(progress, "the progress") ?? this.#heartbeat?.progress };
+    if (this.#host.backlogBytes < busyPipeBytes) this.#sendHeartbeat();
+  };
+
+  /** Reports how many units of its limiter the attempt has really used. */
+  readonly spent = (units: number): void => {
+    if (!Number.isSafeInteger(units)) throw new TypeError(`the spent units must be a whole number, not ${units}`);
+    if (!this.#returned) this.#host.send({ op: "spent", to: this.conversation, count: units });
+  };
+
+  /** @internal */
+  write(name: string, keep: boolean, encode: () => string | undefined): Promise<void> {
+    const write = { ...Promise.withResolvers<void>(), bytes: 0 };
+    write.promise.catch((error: unknown) => (this.#writeError ??= error as Error));
     try {
-      if (mayBeStale) await this.#post("heartbeat", "");
-      const result = await work(this.#attempt(instanceId));
-      succeeded = true;
-      await this.#writer.flush();
-      // A function may return half a result when it sees the signal.
-      signal.throwIfAborted();
-      JSON.stringify(result); // if this fails in the SDK, it looks like an error of the function
-      return result;
+      if (this.#returned) throw new Error(`write to ${name}: the activity has returned`);
+      if (this.#writeError) throw this.#writeError;
+      const item = encode();
+      write.bytes = 256 + Buffer.byteLength(item ?? "");
+      if (this.#unconfirmedBytes + write.bytes > maxUnconfirmedBytes) throw new Error(`write to ${name}: too many items wait; await each write`);
+      this.#sendHeartbeat();
+      this.#unconfirmedBytes += write.bytes;
+      this.#writes.set(++this.#lastWrite, write);
+      this.#host.send({ op: "write", to: this.conversation, id: this.#lastWrite, name, keep }, item);
     } catch (error) {
-      const isAccident = this.#envelope.edition !== undefined && accidents.has(asError(error).name);
-      const failure = signal.aborted || succeeded || isAccident ? mayHaveActed(asError(signal.reason ?? error)) : error;
-      this.#returned.abort();
-      if (this.#unsaved !== undefined) await this.#beating;
-      if (this.#unsaved !== undefined && !signal.aborted) await this.#beat();
-      throw failure;
-    } finally {
-      this.abort(new AttemptCanceled("the function of the activity has returned"));
+      write.reject(error);
     }
+    return write.promise;
   }
 
-  /** Ends the attempt, even if its function goes on. The first reason stays. */
-  abort(reason: Error): void {
-    this.#returned.abort();
-    this.#over.abort(reason);
-  }
-
-  /**
-   * Sends a heartbeat for a worker that stops or has lost its stream, unless the function has been silent for its heartbeatTimeout.
-   * A refusal does not abort the attempt: the result of a canceled one may still count.
-   */
-  async keep(signal: AbortSignal): Promise<void> {
-    const limit = this.#options.heartbeatTimeout;
-    if (this.#keeping || (limit !== undefined && performance.now() - this.#aliveAt >= milliseconds(limit))) return;
-    this.#keeping = true;
+  /** @internal Runs the function, and sends its outcome. */
+  async run(activity: { input: Codec<MaybeSchema>; output: Codec<MaybeSchema> }, fn: (attempt: Attempt, input: unknown) => unknown, body: Buffer): Promise<void> {
+    let input: unknown, output: unknown;
     try {
-      await this.#connection.send({ path: ["activities", "heartbeat"], body: JSON.stringify({ token: this.#envelope.token }), signal });
+      input = activity.input.decode(parseBody(body));
     } catch (error) {
-      if (!(error instanceof RequestError && error.status === 410)) throw error;
-    } finally {
-      this.#keeping = false;
+      return this.#return(unfitOrBug(error));
     }
-  }
-
-  #attempt(instanceId: string): Attempt {
-    const { key, attempt, progress } = this.#envelope;
-    const { signal } = this.#over;
-    const watch = () => {
-      // The question is a heartbeat, which would keep a stuck attempt alive.
-      this.#polls = this.#options.heartbeatTimeout === undefined;
-      this.#beating ??= this.#keepBeating();
-      return signal;
-    };
-    return {
-      instanceId,
-      key,
-      number: attempt,
-      progress: progress ?? undefined,
-      get signal() {
-        return watch();
-      },
-      // Timers and event handlers call these two. An error that escaped there would end the worker's process.
-      heartbeat: (progress) => {
-        if (signal.aborted) return;
-        if (progress !== undefined) this.#unsaved = JSON.stringify(progress);
-        this.#aliveAt = performance.now();
-        this.#due = true;
-        this.#beating ??= this.#keepBeating();
-      },
-      write: (stream, item) => {
-        const written = this.#write(stream, item);
-        written.catch(() => undefined); // the signal has the error, and the attempt fails with it
-        return written;
-      },
-    };
-  }
-
-  async #write(stream: string, item: unknown): Promise<void> {
     try {
-      this.#over.signal.throwIfAborted();
-      this.#aliveAt = performance.now();
-      await this.#writer.write(stream, item);
+      output = await fn(this, input);
+      while (this.#writes.size > 0) await Promise.allSettled(this.#writes.values().map((write) => write.promise));
+      if (this.#writeError) throw this.#writeError;
     } catch (error) {
-      this.abort(asError(error));
-      throw error;
+      return this.#return(failureOf(error, this.conversation));
     }
-  }
-
-  async #keepBeating(): Promise<void> {
-    const everyMs = Math.min(1000, milliseconds(this.#options.heartbeatTimeout ?? "1h") / 4);
-    const { signal } = this.#returned;
-    if (this.#due) await this.#beat();
-    while (await pause(everyMs, signal).then(() => true, () => false)) {
-      if (this.#due || this.#polls) await this.#beat();
-    }
-  }
-
-  /** Sends a heartbeat. A refusal reaches the function through its signal. */
-  async #beat(): Promise<void> {
-    const progress = this.#unsaved;
-    this.#due = false;
     try {
-      await this.#post("heartbeat", progress === undefined ? "" : `,"progress":${progress}`);
-      if (this.#unsaved === progress) this.#unsaved = undefined;
-    } catch {
-      this.#due = true; // the attempt may outlive an outage
-    }
-  }
-
-  /** Sends the token with further fields. If the request is refused, or items are lost, the attempt is over. */
-  async #post(route: "heartbeat" | "streams", fields: string): Promise<void> {
-    const body = `{"token":${JSON.stringify(this.#envelope.token)}${fields}}`;
-    try {
-      await this.#connection.send({ path: ["activities", route], body, signal: this.#over.signal, outlasts: true });
+      // The work is done, so a result that does not fit is stored anyway. Its caller is parked until it can read it.
+      this.#return(undefined, activity.output.schema && activity.output.stringify(output));
     } catch (error) {
-      if (route === "heartbeat" && error instanceof RequestError && isTransient(error)) throw error;
-      this.abort(failureOf(asError(error)));
-      throw this.#over.signal.reason;
+      this.#return(unfitOrBug(error), undefined, "result");
     }
   }
-}
 
-function failureOf(cause: Error): Error {
-  const status = cause instanceof RequestError ? cause.status : 0;
-  if (status === 410) return new AttemptCanceled("the attempt was canceled, or it has timed out or was replaced", { cause });
-  return status === 400 || status === 413 ? new RepriseDoNotRetry(cause.message, { cause }) : cause;
-}
+  /** @internal */
+  receive({ header: { op, id = 0, err } }: Frame): void {
+    if (op === "abort") this.#abort.abort(err && stepError(err, this.conversation));
+    if (op === "stopping") this.#stopping.abort();
+    const write = op === "resume" && this.#writes.get(id);
+    if (!write) return;
+    this.#writes.delete(id);
+    this.#unconfirmedBytes -= write.bytes;
+    if (err) write.reject(stepError(err, this.conversation));
+    else write.resolve();
+  }
 
-/** Returns a copy of an error that is not the function's own, and so does not say that nothing has happened. */
-function mayHaveActed({ name, message, stack, cause }: Error): Error {
-  const unknown = new RepriseOutcomeUnknown("the function may have had its effect", { cause });
-  return Object.assign(new Error(message, { cause: unknown }), { name, stack });
+  /** @internal The host is gone. */
+  abandon(reason: unknown): void {
+    this.#abort.abort(reason);
+    for (const write of this.#writes.values()) write.reject(reason);
+    this.#writes.clear();
+  }
+
+  /** Rewinds and the IDs of messages depend on what the code has read. */
+  #use(name: string): void {
+    if (!this.#used.has(name) && !this.#returned) this.#host.send({ op: "used", to: this.conversation, name });
+    this.#used.add(name);
+  }
+
+  #sendHeartbeat(): void {
+    if (this.#heartbeat && !this.#returned) this.#host.send({ op: "heartbeat", to: this.conversation }, this.#heartbeat.progress);
+    this.#heartbeat = undefined;
+  }
+
+  #return(err: Failure | undefined, body?: string, kind?: string): void {
+    this.#sendHeartbeat();
+    this.#returned = true;
+    for (const write of this.#writes.values()) write.resolve(); // the items of a failed attempt are retracted anyway
+    this.#host.send({ op: "return", to: this.conversation, err, kind }, body);
+  }
 }

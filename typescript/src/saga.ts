@@ -1,161 +1,76 @@
-import type { OrchestrationContext, Task } from "@microsoft/durabletask-js";
-import { Driver } from "./driver.ts";
-import { CompensationError, needsUndo } from "./outcomes.ts";
-import { Scope } from "./scope.ts";
-import { resultOf, shielded, type Steps, tagged, watched } from "./steps.ts";
-import { Until } from "./tasks.ts";
+import type { Action } from "./actions.ts";
+import { type Future, idsOf, waitFor } from "./future.ts";
+import { type BlockFunction, Orchestration, runBlock } from "./orchestration.ts";
+import type { MaybeSchema, Received, Schema, Sent } from "./schema.ts";
+import { here } from "./site.ts";
 
-/** An Activity or an Orchestrator. A wrapper must pass its input on unchanged, or its undo cannot get the recorded one. */
-export interface Step<In, Out, Options = never> {
-  readonly name: string;
-  readonly start: (o: OrchestrationContext, input: In, options?: Options) => Task<Out>;
+/** The input of an undo that needs the output of its step. Unless `Done` is true, it is unknown whether the step had an effect. */
+export interface UndoInput<Input, Output> {
+  Input: Input;
+  Output?: Output | null | undefined;
+  Done: boolean;
 }
 
-/**
- * Undoes a step, and must accept that there may be nothing to undo. An Activity or an Orchestrator gets the step's input.
- * A function gets its output, or undefined if the outcome is unknown, and that input.
- * The input is the one with which the step ran, even if a later release computes another.
- */
-export type Undo<In, Out> = Step<In, unknown> | ((output: Out | undefined, input: In) => Steps<unknown>);
+type Input<I extends MaybeSchema, U extends MaybeSchema> = undefined extends Sent<I> & Sent<U> ? [input?: Sent<I> & Sent<U>] : [input: Sent<I> & Sent<U>];
 
-export interface SagaOptions {
-  /** The steps give services a key of their own, and not attempt.key. A rewind then refuses to redo them. */
-  ownKeys?: boolean;
-}
-
-interface Started {
-  name: string;
-  label: string;
-  task: Task<unknown>;
-  undo: () => Steps<unknown>;
-}
-
-/** A group of steps that ends whole or undone. */
+/** Remembers how to undo each step. If its function fails or is canceled, it undoes them, newest first. */
 export class Saga {
-  readonly #o: OrchestrationContext;
-  readonly #driver: Driver;
-  readonly #options: SagaOptions;
-  readonly #scope = new Scope();
-  readonly #steps: Started[] = [];
-  /** That of its first step. */
-  #label = "";
-  #ended = false;
+  readonly #o: Orchestration;
+  readonly #id: number;
 
-  private constructor(o: OrchestrationContext, options: SagaOptions) {
-    const driver = Driver.of(o);
-    if (!driver?.hasDescriptor) throw new TypeError("a Saga cannot see a cancellation here: register its orchestrator with bindOrchestrator");
+  private constructor(o: Orchestration, id: number) {
     this.#o = o;
-    this.#driver = driver;
-    this.#options = options;
+    this.#id = id;
   }
 
-  /**
-   * Runs body, and waits for all its steps. If body throws, or a step fails that it has not waited for, the saga cancels
-   * its open calls, and undoes the steps that may have acted, newest first.
-   * It then throws that error, or a CompensationError if an undo has failed.
-   */
-  static run<T>(o: OrchestrationContext, body: (saga: Saga) => Steps<T>, options: SagaOptions = {}): Steps<T> {
-    return watched(o, "Saga.run", () => new Saga(o, options).#run(body));
+  static run<T>(o: Orchestration, fn: (saga: Saga) => T | PromiseLike<T>): Promise<T> {
+    const at = here();
+    return runBlock(o.execution, { kind: "saga" }, at, (inner) => fn(new Saga(inner, inner.execution.current(at).id)));
   }
 
-  /** Runs a step and gives its result: `const payment = yield* saga.call(Charge, Refund, order)`. */
-  call<In, Out, Options>(step: Step<In, Out, Options>, undo: Undo<In, NoInfer<Out>>, input: In, options?: NoInfer<Options>): Steps<Out> {
-    return watched(this.#o, `the call of "${step.name}"`, () => resultOf(this.start(step, undo, input, options)));
+  /** Runs a step, and waits for its result. The undo gets the same input. */
+  call<I extends MaybeSchema, O extends MaybeSchema, U extends MaybeSchema>(
+    step: Action<I, O>, undo: Action<U, MaybeSchema>, ...[input]: Input<I, U>
+  ): Promise<Received<O>> {
+    const at = here();
+    return this.#begin(step, undo, input, at).awaited(at);
   }
 
-  /** Starts a step, and returns a task for resultOf, whenAll and whenAny. */
-  start<In, Out, Options>(step: Step<In, Out, Options>, undo: Undo<In, NoInfer<Out>>, input: In, options?: NoInfer<Options>): Task<Out> {
-    if (this.#ended) throw new TypeError(`start step "${step.name}": its saga has ended`);
-    const kept = JSON.stringify(input); // the code may change the input later
-    const label = this.#driver.newLabel();
-    this.#label ||= label;
-    this.#driver.sagas.set(this.#label, false);
-    const outer = this.#driver.tags;
-    this.#driver.tags = { ...outer, "reprise.step": label, "reprise.saga": this.#label };
-    try {
-      const task = step.start(this.#o, input, options);
-      const call = this.#scope.calls.get(task);
-      const isRecorded = call && JSON.stringify(call.input) === kept; // a wrapper may pass on something else
-      const undoStep = () => {
-        const json = (isRecorded ? this.#driver.recordedInput(call.action) : undefined) ?? kept;
-        const ranWith = (json ? JSON.parse(json) : undefined) as In;
-        return typeof undo === "function" ? undo(task.result, ranWith) : resultOf(undo.start(this.#o, ranWith));
-      };
-      if (task instanceof Until) return task as Task<Out>; // the driver has refused it
-      this.#scope.unseen.add(task);
-      this.#steps.push({ name: step.name, label, task, undo: undoStep });
-      return task;
-    } finally {
-      this.#driver.tags = outer;
-    }
+  /** Starts a step, and returns at once. */
+  start<I extends MaybeSchema, O extends MaybeSchema, U extends MaybeSchema>(
+    step: Action<I, O>, undo: Action<U, MaybeSchema>, ...[input]: Input<I, U>
+  ): Future<Received<O>> {
+    return this.#begin(step, undo, input, here());
   }
 
-  /**
-   * Cancels one step, waits for it, and undoes it if it may have acted, so that the code can try another way.
-   * The step leaves the saga. If its undo fails, this throws a CompensationError.
-   */
-  undo(task: Task<unknown>): Steps<void> {
-    return watched(this.#o, "saga.undo", () => {
-      const at = this.#steps.findIndex((step) => step.task === task);
-      if (at < 0) throw new TypeError("saga.undo got a task that is no step of this saga, or is undone already");
-      this.#scope.see(task);
-      const steps = this.#steps.splice(at, 1);
-      const cause = task.isFailed ? task.getException() : new Error("the saga gave up a step");
-      return shielded(this.#o, () => this.#compensate(steps, [task], cause));
+  /** Starts a step whose undo also gets its output. */
+  startWithOutput<I extends MaybeSchema, O extends MaybeSchema, U extends Schema>(
+    step: Action<I, O>, undo: Action<U, MaybeSchema> & (Sent<U> extends UndoInput<unknown, unknown> ? unknown : never), input: Sent<I>,
+  ): Future<Received<O>> {
+    return step.begin(this.#o, here(), input, undefined, { saga: this.#id, undo: undo.target, withOutput: true });
+  }
+
+  /** Cancels one step, waits for it, and undoes it if it may have had its effect. The saga goes on. */
+  undo(step: Future<unknown>): Promise<void> {
+    const at = here();
+    const { execution } = this.#o;
+    return waitFor(execution, { op: "undo", saga: this.#id, of: idsOf(execution.current(at), [step], at) }, at);
+  }
+
+  /** Adds a function to the undos. `what` names the work that it undoes. */
+  onFailure(what: string, fn: BlockFunction<unknown>): void {
+    const at = here();
+    const { execution } = this.#o;
+    const outer = execution.current(at);
+    const block = { execution, id: execution.command(outer, { op: "onFailure", saga: this.#id, name: what }, at), section: outer.section };
+    execution.callbacks.set(block.id, () => {
+      execution.enter(block, at, () => fn(new Orchestration(block)), () => undefined);
+      return undefined;
     });
   }
 
-  async *#run<T>(body: (saga: Saga) => Steps<T>): Steps<T> {
-    let failure: { error: unknown } | undefined = { error: new Error("the saga kept repeating a refused step") };
-    this.#driver.scopes.add(this.#scope);
-    try {
-      const result = yield* body(this);
-      this.#ended = true;
-      this.#driver.refuseMistakes();
-      const open = [...this.#scope.unseen];
-      yield new Until(() => open.some((task) => task.isFailed) || open.every((task) => task.isComplete));
-      for (const task of [...open.filter((task) => task.isFailed), ...open]) yield task;
-      this.#driver.scopes.delete(this.#scope);
-      if (this.#o.isReplaying) this.#driver.sagas.delete(this.#label);
-      else if (this.#label) this.#driver.sagas.set(this.#label, true);
-      failure = undefined;
-      return result;
-    } catch (error) {
-      failure = { error };
-      throw error;
-    } finally {
-      if (failure) yield* this.#fail(failure.error); // also if the driver ends the code
-    }
-  }
-
-  async *#fail(cause: unknown): Steps<void> {
-    this.#ended = true;
-    this.#driver.leaveFailed(this.#scope);
-    const unwanted = [...this.#scope.calls].filter(([, call]) => !call.shielded || this.#driver.isShielded).map(([task]) => task);
-    yield* shielded(this.#o, () => this.#compensate(this.#steps.splice(0), unwanted, cause));
-    this.#driver.sagas.delete(this.#label);
-  }
-
-  async *#compensate(steps: Started[], unwanted: Task<unknown>[], cause: unknown): Steps<void> {
-    const awaited = steps.map(({ task }) => task);
-    for (const task of unwanted) {
-      const call = this.#scope.calls.get(task);
-      if (!call || !this.#driver.hasEdition) continue;
-      this.#driver.unwanted.set(call.action, task);
-      awaited.push(task);
-    }
-    for (const task of awaited) yield new Until(() => task.isComplete);
-    const group = { "reprise.undo-group": this.#driver.newLabel(), ...(this.#options.ownKeys && { "reprise.own-keys": "true" }) };
-    const failures = [];
-    for (const { name, label, task, undo } of steps.toReversed()) {
-      if (task.isFailed && !needsUndo(task.getException())) continue;
-      try {
-        yield* tagged(this.#o, { ...group, "reprise.undoes": label }, undo);
-      } catch (error) {
-        this.#driver.dropped.clear();
-        failures.push({ step: name, error });
-      }
-    }
-    if (failures.length > 0) throw new CompensationError(failures, cause);
+  #begin<O extends MaybeSchema>(step: Action<MaybeSchema, O>, undo: Action<MaybeSchema, MaybeSchema>, input: unknown, at: string): Future<Received<O>> {
+    this.#o.execution.orPark(at, () => undo.input.encode(input)); // later, it would be too late to refuse the step
+    return step.begin(this.#o, at, input, undefined, { saga: this.#id, undo: undo.target });
   }
 }

@@ -1,117 +1,56 @@
-import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { createRequire } from "node:module";
-import { join } from "node:path";
-import { promisify } from "node:util";
-import { Client } from "./client.ts";
-import { withDefaults } from "./options.ts";
-import { Worker } from "./worker.ts";
+// Runs your code on a node in memory, with simulated time.
+import type { Activity, Orchestrator } from "./actions.ts";
+import type { Attempt } from "./attempt.ts";
+import { Client, type StartOptions } from "./client.ts";
+import { Dispatcher } from "./dispatcher.ts";
+import { parseBody } from "./frames.ts";
+import { Host } from "./host.ts";
+import type { Duration } from "./options.ts";
+import { type ActivityFunction, type OrchestratorFunction, Registry } from "./registry.ts";
+import type { Args, MaybeSchema, Received } from "./schema.ts";
+import { here } from "./site.ts";
 
-export interface DevOptions {
-  /** The program reprise. The default is $REPRISE_BINARY, else that of the package @reprise-run/cli, else the PATH's. */
-  binary?: string;
-  /** Further flags of "reprise dev". */
-  flags?: string[];
-}
+/** A node and a worker for one test. Bind the code first. Time jumps ahead while the test waits for a call of `client`, or sleeps. */
+export class TestNode extends Registry implements AsyncDisposable {
+  readonly client: Client = Client.through(() => this.#connect());
+  #host: Host | undefined;
 
-const startTimeoutMs = 60_000;
-const keptLogChars = 16 << 10;
-
-/** A node of "reprise dev" for a test: in memory, on free ports of loopback. */
-export class DevNode implements AsyncDisposable {
-  /** The options for further clients and workers. */
-  readonly connection: { hostAddress: string; httpUrls: string[] };
-  readonly client: Client;
-  readonly #binary: string;
-  readonly #end: () => Promise<void>;
-  readonly #workers: Worker[] = [];
-
-  private constructor(binary: string, connection: DevNode["connection"], end: () => Promise<void>) {
-    this.#binary = binary;
-    this.#end = end;
-    this.connection = connection;
-    this.client = new Client(connection);
+  /** Binds a function, in place of the one that is bound. */
+  fake<I extends MaybeSchema, O extends MaybeSchema>(activity: Activity<I, O>, fn: ActivityFunction<I, O>): void;
+  fake<I extends MaybeSchema, O extends MaybeSchema>(orchestrator: Orchestrator<I, O>, fn: OrchestratorFunction<I, O>): void;
+  fake(descriptor: unknown, fn: unknown): void {
+    this.add(descriptor, fn, here(), undefined, true);
   }
 
-  /** Resolves when the node is ready. */
-  static async start({ binary = findBinary(), flags = [] }: DevOptions = {}): Promise<DevNode> {
-    const args = ["dev", "--api-addr", "127.0.0.1:0", "--http", "127.0.0.1:0", ...flags];
-    const child = spawn(binary, args, { env: environment(), stdio: ["ignore", "pipe", "pipe"] });
-    const closed = new Promise((resolve) => child.once("close", resolve));
-    const kill = () => void child.kill("SIGKILL");
-    process.once("exit", kill);
-    const end = async () => {
-      process.off("exit", kill);
-      kill();
-      await closed;
-    };
-    try {
-      return new DevNode(binary, await addressesOf(child), end);
-    } catch (error) {
-      await end();
-      throw error;
-    }
+  /** Starts a run, and waits for its output. */
+  async run<I extends MaybeSchema, O extends MaybeSchema>(orchestrator: Orchestrator<I, O>, ...args: Args<I, StartOptions>): Promise<Received<O>> {
+    return (await this.client.start(orchestrator, undefined, ...args)).result();
   }
 
-  /** Starts a worker with the code that register gives it. It stops with the node. */
-  async startWorker(register: (worker: Worker) => unknown, options?: ConstructorParameters<typeof Worker>[0]): Promise<void> {
-    const filled = withDefaults<NonNullable<typeof options>>({ ...this.connection, shutdownTimeoutMs: 1000 }, options);
-    const worker = new Worker({ ...options, ...filled }); // undefined filters are off
-    await register(worker);
-    await worker.start();
-    this.#workers.push(worker);
+  /** Lets simulated time pass. A fake activity passes its attempt, to take that long. */
+  async sleep(duration: Duration, attempt?: Attempt): Promise<void> {
+    await this.#connect().request({ name: "sleep", params: { duration }, attempt: attempt?.conversation, signal: attempt?.signal });
   }
 
-  /** Runs a command against the node and returns its output: `node.command("queue", "set", "runs", "--per-key", "3")`. */
-  async command(...args: string[]): Promise<string> {
-    const env = { ...environment(), REPRISE_ADDRESS: this.connection.hostAddress };
-    return (await promisify(execFile)(this.#binary, args, { env })).stdout;
+  /** Returns the simulated time. */
+  async now(): Promise<Date> {
+    return new Date(parseBody(await this.#connect().request({ name: "now" })) as number);
   }
 
   async stop(): Promise<void> {
-    try {
-      await Promise.all([this.client, ...this.#workers.splice(0)].map((each) => each.stop()));
-    } finally {
-      await this.#end();
-    }
+    await this.#host?.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
-}
 
-function findBinary(): string {
-  if (process.env.REPRISE_BINARY) return process.env.REPRISE_BINARY;
-  const installed = typeof __filename === "string" ? [__filename] : []; // only the built package is CommonJS
-  for (const from of [...installed, join(process.cwd(), "package.json")]) {
-    try {
-      return (createRequire(from)("@reprise-run/cli") as { binaryPath(): string }).binaryPath();
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "MODULE_NOT_FOUND") throw error;
-    }
+  #connect(): Host {
+    if (this.#host) return this.#host;
+    const host = new Host({ test: true });
+    Dispatcher.attach(host, this.bindings);
+    const serve = { name: "serve", body: JSON.stringify({ bindings: this.bindings }), background: true };
+    host.request(serve).catch((error: unknown) => host.close(error as Error));
+    return (this.#host = host);
   }
-  return "reprise";
-}
-
-/** The developer's own settings, such as a task hub or a data directory, must not reach a test. */
-function environment(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("REPRISE_")));
-}
-
-/** Resolves with the addresses that a node prints when it is ready. */
-function addressesOf(child: ChildProcess): Promise<DevNode["connection"]> {
-  return new Promise((resolve, reject) => {
-    let printed = "";
-    let log = "";
-    const fail = (why: string) => reject(new Error(`start "${child.spawnfile} dev": ${why}\n${log}`.trim()));
-    setTimeout(fail, startTimeoutMs, `it is not ready after ${startTimeoutMs / 1000} seconds`).unref();
-    child.on("error", (error) => fail(`${error.message}; install @reprise-run/cli, or set REPRISE_BINARY`));
-    child.on("close", (code, signal) => fail(`it has ended with ${signal ?? `exit code ${String(code)}`}`));
-    child.stderr?.setEncoding("utf8").on("data", (text: string) => (log = (log + text).slice(-keptLogChars)));
-    child.stdout?.setEncoding("utf8").on("data", (text: string) => {
-      printed = (printed + text).slice(-keptLogChars);
-      const [, hostAddress, url] = /^Address: (\S+).*\nConsole: (http:\/\/[^/\s]+)\//m.exec(printed) ?? [];
-      if (hostAddress && url) resolve({ hostAddress, httpUrls: [url] });
-    });
-  });
 }

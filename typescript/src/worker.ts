@@ -1,86 +1,138 @@
-import { getName, type OrchestrationContext, TaskHubGrpcWorker, type TaskHubGrpcWorkerOptions, type TOrchestrator } from "@microsoft/durabletask-js";
-import type { Activity } from "./activity.ts";
-import { type Attempt, isEnvelope, Runner } from "./attempt.ts";
-import { Connection, type ConnectionOptions } from "./connection.ts";
-import { Driver } from "./driver.ts";
-import { RepriseDoNotRetry } from "./errors.ts";
-import { milliseconds } from "./options.ts";
-import type { Orchestrator } from "./orchestrator.ts";
-import { Session } from "./session.ts";
-import type { Steps } from "./steps.ts";
-import { Publish } from "./stream.ts";
-import { turnsOn } from "./turn.ts";
+import { Dispatcher } from "./dispatcher.ts";
+import { parseBody } from "./frames.ts";
+import { Host } from "./host.ts";
+import type { ConnectionOptions, Duration } from "./options.ts";
+import { Registry } from "./registry.ts";
 
-/** Without pings, a worker would not notice within the grace of its activities that the machine of its node is gone. */
-const keepalive = { "grpc.keepalive_time_ms": 10_000, "grpc.keepalive_timeout_ms": 5000 };
+export interface WorkerOptions extends ConnectionOptions {
+  /** The worker's name in lists and logs. */
+  name?: string;
+  /** Names the build of your code, such as its commit. Without it, each process counts as a release of its own. */
+  program?: string;
+  labels?: Record<string, string>;
+  /** How many activities run at a time. */
+  activities?: number;
+  /** How long a planned stop waits for running activities. */
+  stopGrace?: Duration;
+  /** Whether the worker replays open runs before it takes work. */
+  preflight?: boolean;
+  /** The address of its health checks and metrics. */
+  healthAddress?: string;
+}
 
-/** The SDK's worker, with typed activities and orchestrators. By default it takes only the names that it has. */
-export class Worker extends TaskHubGrpcWorker {
-  readonly #connection: Connection;
-  readonly #runners = new Set<Runner>();
-  readonly #turnOf = turnsOn(this);
-  #session: Session | undefined;
+export interface PreflightReport {
+  fits: boolean;
+  /** The report for a person. */
+  text: string;
+  instances: number;
+  entities: number;
+  schedules: number;
+  wouldPark: number;
+  skipped: number;
+  mismatches: { name: string; version: string; message: string; instances: number; example: string; parked: boolean }[];
+}
 
-  constructor(options: ConnectionOptions & TaskHubGrpcWorkerOptions = {}) {
-    const connection = new Connection(options);
-    const withDefaults = { workItemFilters: "auto" as const, ...options, options: { ...keepalive, ...options.options } };
-    super(connection.forSdk(withDefaults, () => this.#session?.metadata() ?? connection.metadata()));
-    this.#connection = connection;
-    this.bind(Publish, (attempt, { stream, item }) => attempt.write(stream, item).then(() => undefined));
+const stopSignals = ["SIGTERM", "SIGINT"] as const;
+
+interface Serving {
+  host: Host;
+  connected: Promise<void>;
+  stopped: Promise<void>;
+}
+
+/** Runs orchestrators, activities and entities for a cluster. SIGTERM and SIGINT begin a planned stop. */
+export class Worker extends Registry implements AsyncDisposable {
+  readonly #settings: ConnectionOptions;
+  readonly #options: object;
+  #serving: Serving | undefined;
+  #stopping = false;
+  #awaited = false;
+
+  constructor({ name, program, labels, activities, stopGrace, preflight, healthAddress, ...settings }: WorkerOptions = {}) {
+    super();
+    this.#settings = settings;
+    this.#options = { name, program, labels, activities, stopGrace, preflight, healthAddress };
   }
 
-  /** Gives an activity its function. Call it before start. */
-  bind<In, Out>(activity: Activity<In, Out>, run: (attempt: Attempt, input: In) => NoInfer<Out> | Promise<NoInfer<Out>>): this {
-    const { name, options } = activity;
-    if (options.envelope === false) throw new TypeError(`bind activity "${name}": it has no envelope; use addNamedActivity`);
-    if (options.heartbeatTimeout !== undefined) milliseconds(options.heartbeatTimeout); // throws now, not in an attempt
-    this.addNamedActivity(name, (context, envelope: unknown) => {
-      if (!isEnvelope(envelope)) {
-        throw new RepriseDoNotRetry(`activity "${name}" got no envelope: call it with Activity.call or the tag reprise.envelope`);
-      }
-      const runner = new Runner(this.#connection, envelope, options);
-      this.#runners.add(runner);
-      const mayBeStale = this.#session?.stalls.catchingUp();
-      return runner.run(context.orchestrationId, (attempt) => run(attempt, envelope.input as In), mayBeStale).finally(() => this.#runners.delete(runner));
+  /** Works until a planned stop has ended. It rejects if the host refuses the code, or dies. */
+  async run({ signal }: { signal?: AbortSignal } = {}): Promise<void> {
+    signal?.throwIfAborted();
+    const { stopped } = this.#serve();
+    this.#awaited = true;
+    const stop = () => this.#beginStop();
+    signal?.addEventListener("abort", stop);
+    try {
+      await stopped;
+    } finally {
+      signal?.removeEventListener("abort", stop);
+    }
+  }
+
+  /** Returns when the worker is connected. Unless `run` or `stop` is awaited, a later failure is an unhandled rejection. */
+  async start(): Promise<void> {
+    const { connected, stopped } = this.#serve();
+    await Promise.race([connected, stopped]);
+    void stopped.catch((error: unknown) => {
+      if (!this.#awaited) throw error;
     });
-    return this;
   }
 
-  /** Gives an orchestrator its function. Its runs get a cancellation as the error RunCanceled. Call it before start. */
-  bindOrchestrator<In, Out>(orchestrator: Orchestrator<In, Out>, run: (o: OrchestrationContext, input: In) => Steps<NoInfer<Out>>): this {
-    super.addNamedOrchestrator(orchestrator.name, this.#driven(run, true));
-    return this;
+  /** Takes no more work, and waits for the running activities. */
+  async stop(): Promise<void> {
+    this.#awaited ||= this.#serving !== undefined;
+    this.#beginStop();
+    await this.#serving?.stopped;
   }
 
-  override addOrchestrator(run: TOrchestrator): string {
-    return this.addNamedOrchestrator(getName(run), run);
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
   }
 
-  override addNamedOrchestrator(name: string, run: TOrchestrator): string {
-    return super.addNamedOrchestrator(name, this.#driven(run, false));
+  /** Replays the open runs with this code, without taking work, and returns the report. */
+  async preflight({ signal }: { signal?: AbortSignal } = {}): Promise<PreflightReport> {
+    const host = this.#connect();
+    try {
+      return parseBody(await host.request({ name: "preflight", body: this.#body(), signal })) as PreflightReport;
+    } finally {
+      await host.close();
+    }
   }
 
-  #driven(run: TOrchestrator, hasDescriptor: boolean): TOrchestrator {
-    return (o, input) => new Driver(o, this.#turnOf(o), hasDescriptor).run(() => run(o, input));
+  #serve(): Serving {
+    if (this.#serving) return this.#serving;
+    const host = this.#connect();
+    const connected = Promise.withResolvers<undefined>();
+    const onSignal = (signal: NodeJS.Signals) => {
+      forgetSignals(); // a second signal ends the process
+      this.#beginStop();
+      if (this.#awaited || process.listenerCount(signal) > 0) return;
+      // Nothing else knows of the signal, so a server in the same program would keep it alive.
+      void stopped.then(() => setTimeout(() => process.kill(process.pid, signal), 100).unref(), () => undefined);
+    };
+    const forgetSignals = () => stopSignals.forEach((signal) => process.off(signal, onSignal));
+    for (const signal of stopSignals) process.on(signal, onSignal);
+    const stopped = host.request({ name: "serve", body: this.#body(), onFrame: () => connected.resolve(undefined) })
+      .then(() => undefined)
+      .finally(() => {
+        forgetSignals();
+        return host.close();
+      });
+    return (this.#serving = { host, connected: connected.promise, stopped });
   }
 
-  /** A worker can start again after a stop. If that has not ended yet, this waits for it. */
-  override async start(): Promise<void> {
-    if (this.#session?.stopped) await this.#session.stopped;
-    this.#session ??= new Session(this, this.#connection, this.#runners);
-    await super.start();
+  #beginStop(): void {
+    if (!this.#serving || this.#stopping) return;
+    this.#stopping = true;
+    this.#serving.host.request({ name: "stop" }).catch(() => undefined); // the reply to "serve" says how it has ended
   }
 
-  /** Asks the node to send no more work, and waits up to shutdownTimeoutMs for the rest. Heartbeats keep the bound activities here. */
-  override async stop(): Promise<void> {
-    if (!this.#session) return super.stop();
-    this.#session.stopped ??= this.#session.end(() => super.stop()).finally(() => (this.#session = undefined));
-    await this.#session.stopped;
+  #connect(): Host {
+    const host = new Host(this.#settings);
+    Dispatcher.attach(host, this.bindings);
+    return host;
   }
 
-  /** The SDK would give up if its first connection fails. */
-  override async internalRunWorker(client: Parameters<TaskHubGrpcWorker["internalRunWorker"]>[0]): Promise<void> {
-    this.#session?.adopt(client.stub);
-    await super.internalRunWorker(client, true);
+  #body(): string {
+    return JSON.stringify({ ...this.#options, bindings: this.bindings });
   }
 }

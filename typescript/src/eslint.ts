@@ -1,0 +1,78 @@
+// An ESLint plugin that finds clocks, random numbers and timers in orchestrators. It needs no type information.
+
+/** The fields of a syntax node that the rule reads. */
+interface Node {
+  type: string;
+  parent?: Node | null;
+  name?: string;
+  value?: unknown;
+  computed?: boolean;
+  object?: Node;
+  property?: Node;
+  callee?: Node;
+  arguments?: Node[];
+  params?: Node[];
+  typeAnnotation?: Node;
+  typeName?: Node;
+  right?: Node;
+}
+
+interface Context {
+  report(problem: { node: never; messageId: string; data: Record<string, string> }): void;
+}
+
+const advice: [RegExp, string][] = [
+  [/^(Date|Date\.now|performance\.now|process\.(hrtime(\.bigint)?|uptime)|Temporal\.Now\.\w+)$/, "o.now()"],
+  [/^(Math\.random|(crypto\.)?(getRandomValues|randomInt|randomBytes))$/, "o.random()"],
+  [/^(crypto\.)?randomUUID$/, "o.newId()"],
+  [/^(setTimeout|setInterval|setImmediate|AbortSignal\.timeout)$/, "o.sleep() or o.within()"],
+  [/^fetch$/, "an activity"],
+  [/^Promise\.(race|any)$/, "o.race()"],
+];
+
+function nameOf(node: Node | undefined): string {
+  if (node?.type === "Identifier") return node.name ?? "";
+  if (node?.type !== "MemberExpression" || node.computed) return "?";
+  return `${nameOf(node.object)}.${nameOf(node.property)}`.replace(/^globalThis\./, "");
+}
+
+/** An orchestrator or its helper has a parameter of the type Orchestration, or a first one named o, or is given to bindOrchestrator. */
+function isOrchestrator(node: Node): boolean {
+  if (!node.type.includes("Function") || !node.params) return false;
+  const typeOf = (param: Node) => {
+    const name = param.typeAnnotation?.typeAnnotation?.typeName;
+    return (name?.right ?? name)?.name;
+  };
+  if (node.params.some((param) => typeOf(param) === "Orchestration")) return true;
+  const call = nameOf(node.parent?.callee);
+  if (call.endsWith(".bindOrchestrator")) return true;
+  const [first] = node.params;
+  // Callbacks such as orders.map((o) => …) have such a parameter, too.
+  return first?.name === "o" && !first.typeAnnotation && (!node.parent?.callee || /\.(bind|fake)$/.test(call));
+}
+
+const deterministic = {
+  meta: {
+    type: "problem" as const,
+    docs: { description: "Disallow clocks, random numbers and timers in orchestrators" },
+    messages: { differs: "{{name}} differs when an orchestrator is replayed. Use {{instead}}." },
+    schema: [],
+  },
+  create(context: Context) {
+    const check = (call: unknown) => {
+      const node = call as Node;
+      const name = nameOf(node.callee);
+      const instead = advice.find(([pattern]) => pattern.test(name))?.[1];
+      if (!instead || (name === "Date" && node.type === "NewExpression" && node.arguments?.length)) return;
+      for (let outer = node.parent; outer; outer = outer.parent) {
+        if (isOrchestrator(outer)) return context.report({ node: node as never, messageId: "differs", data: { name, instead } });
+      }
+    };
+    return { CallExpression: check, NewExpression: check };
+  },
+};
+
+export const plugin = { meta: { name: "@reprise-run/sdk" }, rules: { deterministic } };
+
+/** Add this to the list in eslint.config.js. */
+export const recommended = { name: "reprise/recommended", plugins: { reprise: plugin }, rules: { "reprise/deterministic": "error" as const } };

@@ -1,0 +1,83 @@
+import type { Block, Execution, WaitOptions } from "./execution.ts";
+import type { Body, Header } from "./frames.ts";
+import { here } from "./site.ts";
+
+type Then<T, R> = ((value: T) => R | PromiseLike<R>) | null;
+
+/** A step, a timer or a message that is under way. Await it when you need its result, or pass it to `o.race`. */
+export class Future<T> implements PromiseLike<T> {
+  /** @internal */
+  readonly id: number;
+  /** @internal */
+  readonly execution: Execution;
+  /** @internal */
+  readonly decode: (raw: unknown) => T;
+  readonly #at: string;
+
+  /** @internal */
+  constructor(execution: Execution, header: Header, at: string, decode: (raw: unknown, id: number) => T, body?: Body) {
+    this.execution = execution;
+    this.id = execution.command(execution.current(at), header, at, body);
+    this.decode = (raw) => decode(raw, this.id);
+    this.#at = at;
+  }
+
+  /** The host learns only now that the code waits, because a future that nobody awaits takes no message. */
+  then<A = T, B = never>(onValue?: Then<T, A>, onError?: Then<unknown, B>): Promise<A | B> {
+    const { execution, id, decode } = this;
+    return execution.wait(execution.current(this.#at), { op: "await", of: [id] }, this.#at, { decode, optional: true }).result.then(onValue, onError);
+  }
+
+  /** Cancels the work. A step that still succeeds has its result. */
+  cancel(): void {
+    const at = here();
+    this.execution.command(this.execution.current(at), { op: "cancel", of: [this.id] }, at);
+  }
+
+  /** @internal Waits at once, as a call does. */
+  awaited(at: string, header?: object): Promise<T> {
+    return waitFor(this.execution, { op: "await", of: [this.id], ...header }, at, { decode: this.decode });
+  }
+}
+
+/** Sends a command that waits. The code must await it in the same step. */
+export function waitFor<T = void>(execution: Execution, header: Header, at: string, options?: WaitOptions<T>): Promise<T> {
+  return mustAwait(execution, at, execution.wait(execution.current(at), header, at, options).result);
+}
+
+export function mustAwait<T>(execution: Execution, at: string, result: Promise<T>): Promise<T> {
+  return new Wait(result, execution.demand(at, "nothing awaits this; await it, or use start"));
+}
+
+/** Returns the numbers of futures. */
+export function idsOf(block: Block, futures: readonly Future<unknown>[], at: string): number[] {
+  return block.execution.orPark(at, () => futures.map((future) => {
+    if (future instanceof Future && future.execution === block.execution) return future.id;
+    throw new TypeError("this needs futures of this run; use start, receive or o.timer instead of call, wait or o.sleep");
+  }));
+}
+
+/** A promise that notices when it is awaited. A native one does not. */
+class Wait<T> implements Promise<T> {
+  readonly [Symbol.toStringTag] = "Promise";
+  readonly #result: Promise<T>;
+  readonly #onAwait: () => void;
+
+  constructor(result: Promise<T>, onAwait: () => void) {
+    this.#result = result;
+    this.#onAwait = onAwait;
+  }
+
+  then<A = T, B = never>(onValue?: Then<T, A>, onError?: Then<unknown, B>): Promise<A | B> {
+    this.#onAwait();
+    return this.#result.then(onValue, onError);
+  }
+
+  catch<B = never>(onError?: Then<unknown, B>): Promise<T | B> {
+    return this.then(undefined, onError);
+  }
+
+  finally(onEnd?: (() => void) | null): Promise<T> {
+    return this.then().finally(onEnd);
+  }
+}

@@ -1,0 +1,194 @@
+// Values on their way to and from JSON. A value reaches code whole, or not at all.
+import { isDeepStrictEqual } from "node:util";
+
+/** The part of [Standard Schema](https://standardschema.dev) that this package uses. */
+export interface Schema<Input = unknown, Output = Input> {
+  readonly "~standard": {
+    readonly version: 1;
+    readonly validate: (value: unknown) => Verdict<Output> | Promise<Verdict<Output>>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+type Verdict<T> = { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+
+interface Issue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+/** No schema means no value. */
+export type MaybeSchema = Schema | undefined;
+
+/** The type that a sender passes. */
+export type Sent<S extends MaybeSchema> = S extends Schema ? NonNullable<S["~standard"]["types"]>["input"] : undefined;
+
+/** The type that a receiver gets. */
+export type Received<S extends MaybeSchema> = S extends Schema ? NonNullable<S["~standard"]["types"]>["output"] : undefined;
+
+/** The type that a function returns. */
+// eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- a function without a result need not return undefined
+export type Returned<S extends MaybeSchema> = S extends Schema ? Sent<S> : void;
+
+/** A value, which may be left out if there is none, and options. */
+export type Args<S extends MaybeSchema, Options = never> =
+  undefined extends Sent<S> ? [value?: Sent<S>, options?: Options] : [value: Sent<S>, options?: Options];
+
+/** A schema that takes any JSON value as a T. Nothing checks that it is one. */
+export function unchecked<T>(): Schema<T> {
+  return { "~standard": { version: 1, validate: (value) => ({ value: value as T }) } };
+}
+
+/** A value does not fit its schema, or JSON would change it. */
+export class PayloadError extends TypeError {
+  override name = "PayloadError";
+}
+
+/** An input is passed on or stored again, so it must lose no field. Only a result may be ignored as a whole. */
+type Role = "input" | "message" | "result";
+
+/** One value of a descriptor, such as the input of an activity. */
+export class Codec<S extends MaybeSchema> {
+  readonly schema: S;
+  readonly #what: string;
+  readonly #role: Role;
+
+  constructor(schema: S | undefined, role: Role, what: string) {
+    if (schema !== undefined && typeof (schema as Partial<Schema> | null)?.["~standard"]?.validate !== "function") {
+      throw new TypeError(`${what} needs a Standard Schema, such as one of Zod, or unchecked()`);
+    }
+    this.schema = schema as S;
+    this.#role = role;
+    this.#what = what;
+  }
+
+  /** Returns what code may see of a parsed JSON value. */
+  decode(raw: unknown): Received<S> {
+    if (!this.schema) {
+      if (this.#role === "result" || raw === undefined || raw === null || isEmptyObject(raw)) return undefined as Received<S>;
+      throw this.#unfit("it has a value, but the descriptor has no schema for one");
+    }
+    let verdict = this.#validate(this.schema, raw);
+    if (verdict.issues && (raw === undefined || raw === null)) { // other languages have only one of the two
+      const other = this.#validate(this.schema, raw === null ? undefined : null);
+      if (!other.issues) verdict = other;
+    }
+    if (verdict.issues) throw this.#unfit(verdict.issues.slice(0, 3).map(describe).join("; "));
+    const lost = lostField(raw, verdict.value, this.#role);
+    if (lost) throw this.#unfit(`the schema lacks the field ${lost.slice(1)}`);
+    return verdict.value as Received<S>;
+  }
+
+  /** Returns the JSON of a value that its receiver will take; undefined for no value. */
+  encode(value: unknown): string | undefined {
+    const json = this.stringify(value);
+    if (this.schema) this.decode(json === undefined ? undefined : JSON.parse(json));
+    else if (json !== undefined) throw this.#unfit("it has a value, but the descriptor has no schema for one");
+    return json;
+  }
+
+  /** Is encode for a value in a header. */
+  embed(value: unknown): unknown {
+    const json = this.encode(value);
+    return json === undefined ? undefined : JSON.parse(json);
+  }
+
+  /** Returns the JSON of a value, whether or not it fits. */
+  stringify(value: unknown): string | undefined {
+    if (value === undefined) return undefined;
+    const fault = faultOf(value, 0);
+    if (fault && !this.#restores(value)) throw new PayloadError(`${this.#what} cannot be stored as JSON: value${fault}`);
+    return JSON.stringify(value);
+  }
+
+  /** Reports whether the schema undoes what JSON does to the value, as one that makes a Date from a text. */
+  #restores(value: unknown): boolean {
+    try {
+      return isDeepStrictEqual(this.decode(JSON.parse(JSON.stringify(value, wellFormed))), value);
+    } catch {
+      return false; // the caller reports the fault of the value
+    }
+  }
+
+  #validate(schema: Schema, raw: unknown): Verdict<unknown> {
+    const verdict = schema["~standard"].validate(raw);
+    if (!("then" in verdict)) return verdict;
+    verdict.then(undefined, () => undefined); // the error below replaces its outcome
+    throw new TypeError(`the schema of ${this.#what} validates asynchronously, or has thrown; use one that returns at once`);
+  }
+
+  #unfit(why: string): PayloadError {
+    return new PayloadError(`${this.#what} does not fit: ${why}`);
+  }
+}
+
+/** Returns the JSON of a value that has no descriptor. */
+export function toJson(value: unknown, what: string): string | undefined {
+  return new Codec(unchecked(), "result", what).stringify(value);
+}
+
+function describe({ message, path }: Issue): string {
+  if (!path?.length) return message;
+  return `${path.map((part) => String(typeof part === "object" ? part.key : part)).join(".")}: ${message}`;
+}
+
+function wellFormed(_key: string, value: unknown): unknown {
+  return typeof value === "string" ? value.toWellFormed() : value;
+}
+
+/** It also knows the objects of another realm, as under Jest. */
+function isPlain(value: unknown): value is Record<string, unknown> {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+function isEmptyObject(value: unknown): boolean {
+  return isPlain(value) && Object.keys(value).length === 0;
+}
+
+const maxDepth = 200;
+
+/** Returns the path and the kind of the first part that JSON would change. */
+function faultOf(value: unknown, depth: number): string | undefined {
+  if (value === null || typeof value === "boolean") return undefined;
+  if (typeof value === "string") return value.isWellFormed() ? undefined : " has half of a character";
+  if (typeof value === "number") return Number.isFinite(value) ? undefined : ` is ${value}`;
+  if (value === undefined) return " is undefined";
+  if (typeof value !== "object") return ` is a ${typeof value}`;
+  if (depth > maxDepth) return " contains itself, or is nested too deeply";
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) {
+      const fault = faultOf(value[i], depth + 1);
+      if (fault) return depth < 8 ? `[${i}]${fault}` : fault;
+    }
+    return undefined;
+  }
+  if (!isPlain(value)) return ` is an instance of ${value.constructor.name}`;
+  for (const key of Object.keys(value)) {
+    const fault = value[key] === undefined ? undefined : faultOf(value[key], depth + 1);
+    if (fault) return depth < 8 ? `.${key}${fault}` : fault;
+  }
+  return undefined;
+}
+
+/** Returns the path of a field that validation has dropped. Outside of an input, that counts only if its object has kept nothing. */
+function lostField(raw: unknown, kept: unknown, role: Role): string | undefined {
+  if (raw === kept) return undefined;
+  if (Array.isArray(raw) && Array.isArray(kept) && raw.length === kept.length) {
+    for (let i = 0; i < raw.length; i++) {
+      const lost = lostField(raw[i], kept[i], role);
+      if (lost) return `.${i}${lost}`;
+    }
+  } else if (isPlain(raw) && isPlain(kept)) {
+    for (const key of Object.keys(raw)) {
+      if (Object.hasOwn(kept, key)) {
+        const lost = lostField(raw[key], kept[key], role);
+        if (lost) return `.${key}${lost}`;
+      } else if (raw[key] !== null && (role === "input" || isEmptyObject(kept))) {
+        return `.${key}`;
+      }
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,130 @@
+// The life of a host and its program, against a real node.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { after, test } from "node:test";
+import { Activity, Client, ExternalEvent, Orchestrator, Worker } from "@reprise-run/sdk";
+import { z } from "zod";
+import { binary, startNode } from "./support.ts";
+
+const node = await startNode();
+after(() => node[Symbol.asyncDispose]());
+const addresses = [node.address];
+
+function startProgram(mode: string) {
+  const program = spawn(process.execPath, [join(import.meta.dirname, "program.ts"), mode, node.address]);
+  const log = text(program.stderr);
+  return { program, log, closed: once(program, "close"), [Symbol.dispose]: () => void program.kill("SIGKILL") };
+}
+
+/** Makes a script the host, until it is disposed. */
+async function scriptedHost(script: string): Promise<AsyncDisposable> {
+  const folder = await mkdtempDisposable(join(tmpdir(), "reprise-"));
+  process.env.REPRISE_BINARY = join(folder.path, "host");
+  if (script) await writeFile(process.env.REPRISE_BINARY, `#!${process.execPath}\n${script}`, { mode: 0o755 });
+  return {
+    async [Symbol.asyncDispose]() {
+      process.env.REPRISE_BINARY = binary;
+      await folder.remove();
+    },
+  };
+}
+
+test("CommonJS gets the same classes", () => {
+  assert.equal((createRequire(import.meta.url)("@reprise-run/sdk") as { Worker: unknown }).Worker, Worker);
+});
+
+test("an idle client does not keep Node.js alive", async () => {
+  using p = startProgram("client");
+  assert.deepEqual(await p.closed, [0, null], await p.log);
+  assert.equal((await node.client.status("idle")).status, "Pending");
+});
+
+for (const signal of ["SIGTERM", "SIGINT"] as const) {
+  test(`${signal} lets a running activity finish`, async () => {
+    using p = startProgram("run");
+    const run = await node.client.start(new Activity("slow", { output: z.string() }).job(), signal);
+    await once(p.program.stdout, "data");
+    p.program.kill(signal);
+    assert.deepEqual([await text(p.program.stdout), await p.closed], ["stopped\n", [0, null]], await p.log);
+    using _next = startProgram("run");
+    assert.equal(await run.result(), "finished");
+  });
+}
+
+test("SIGTERM still ends a program that also has a server", async () => {
+  using p = startProgram("server");
+  await once(p.program.stdout, "data");
+  p.program.kill("SIGTERM");
+  assert.deepEqual(await p.closed, [null, "SIGTERM"]);
+});
+
+test("a rejection outside of a run still ends the process", async () => {
+  using p = startProgram("reject");
+  assert.match(await p.log, /outside of a run/);
+  assert.deepEqual(await p.closed, [1, null]);
+});
+
+test("another worker continues a run, and preflight finds a changed one", async () => {
+  const Wait = new Orchestrator("wait", { output: z.number() });
+  const Step = new Activity("step", { output: z.number() });
+  const Go = new ExternalEvent("go");
+  const stepped = Promise.withResolvers<undefined>();
+  let steps = 0;
+  const newWorker = (changed = false) => {
+    const worker = new Worker({ addresses });
+    worker.bind(Step, () => {
+      stepped.resolve(undefined);
+      return ++steps;
+    });
+    worker.bind(Wait, async (o) => {
+      if (changed) await o.sleep("1h");
+      const n = await Step.call(o);
+      await Go.wait(o);
+      return n;
+    });
+    return worker;
+  };
+  const stop = new AbortController();
+  const running = newWorker().run({ signal: stop.signal });
+  const run = await node.client.start(Wait, "wait");
+  await stepped.promise;
+  stop.abort();
+  await running;
+  const report = await newWorker(true).preflight();
+  assert.deepEqual([report.fits, report.mismatches[0]?.example], [false, "wait"]);
+  assert.match(report.text, /process\.test\.ts:\d+/);
+  await using second = newWorker();
+  await second.start();
+  await node.client.raise("wait", Go);
+  assert.deepEqual([await run.result(), steps], [1, 1]);
+});
+
+test("the host's refusal is the reason", async () => {
+  const worker = new Worker({ addresses });
+  worker.bind(new Activity("a", { timeout: "3 fortnights" }), () => undefined);
+  await assert.rejects(worker.run(), /bind activity "a".*fortnights/);
+  await using client = new Client({ addresses, tokenFile: join(import.meta.dirname, "missing") });
+  await assert.rejects(client.status("a"), /missing/);
+});
+
+test("the death of the host rejects open calls and the worker, and a client starts another", async () => {
+  await using client = new Client({ addresses });
+  {
+    await using _ = await scriptedHost('process.stdin.once("data", () => process.exit(3));');
+    await assert.rejects(client.status("a"), /has ended with exit code 3/);
+    await assert.rejects(new Worker({ addresses }).run(), /has ended with exit code 3/);
+    await assert.rejects(new Worker({ addresses }).start(), /has ended with exit code 3/);
+  }
+  await assert.rejects(client.status("a"), { code: "not-found" });
+});
+
+test("a host that is missing is named", async () => {
+  await using _ = await scriptedHost("");
+  await assert.rejects(new Client({ addresses }).status("a"), /start the host .*ENOENT\n.*REPRISE_BINARY/);
+});

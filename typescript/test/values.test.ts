@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Activity, ExternalEvent, type Schema, unchecked } from "@reprise-run/sdk";
+import { z } from "zod";
+
+const inputOf = (input?: Schema) => new Activity("a", { input }).input;
+
+test("a value that JSON would change is refused", () => {
+  const cycle: unknown[] = [];
+  cycle.push(cycle);
+  for (const value of [NaN, Infinity, 1n, new Map(), new Set(), new Date(0), Buffer.from("a"), () => 1, Symbol(), [undefined], "\ud83d", cycle]) {
+    assert.throws(() => inputOf(unchecked()).encode({ value }), /the input of a cannot be stored as JSON: value\.value/);
+  }
+  assert.equal(inputOf(unchecked()).encode({ a: [1, "é", null], b: undefined }), '{"a":[1,"é",null]}');
+});
+
+test("a schema may restore what JSON changes", () => {
+  assert.equal(inputOf(z.coerce.date()).encode(new Date(0)), '"1970-01-01T00:00:00.000Z"');
+  assert.throws(() => inputOf(z.date()).encode(new Date(0)), /instance of Date/);
+});
+
+test("an input loses no field, and a message needs a known one", () => {
+  const schema = z.object({ lines: z.array(z.object({ id: z.number() })).optional() });
+  assert.throws(() => inputOf(schema).decode({ lines: [{ id: 1, gift: true }] }), /lacks the field lines\.0\.gift/);
+  assert.deepEqual(inputOf(schema).decode({ lines: [], note: null }), { lines: [] });
+  const { data } = new ExternalEvent("e", { data: schema });
+  assert.deepEqual(data.decode({ lines: [], extra: 1 }), { lines: [] });
+  assert.throws(() => data.decode({ line: [] }), /lacks the field line/);
+});
+
+test("no schema means no value", () => {
+  assert.throws(() => inputOf().encode(1), /no schema/);
+  assert.throws(() => new ExternalEvent("e").data.decode(false), /no schema/);
+  assert.equal(inputOf().decode(null), undefined);
+});
+
+test("a schema must be one, and must answer at once", () => {
+  assert.throws(() => inputOf(String as never), /needs a Standard Schema/);
+  assert.throws(() => inputOf(z.string().refine(() => Promise.resolve(true))).decode("a"), /asynchronously/);
+});
