@@ -17,7 +17,7 @@ import (
 type attempt struct {
 	*talk
 	ctx context.Context
-	// refused is the error of a heartbeat, which the guest does not wait for.
+	// refused is the error of a frame that gets no answer, such as a heartbeat.
 	refused error
 
 	mu   sync.Mutex // guards errs
@@ -55,6 +55,8 @@ func (g *guest) runAttempt(ctx context.Context, name string, input json.RawMessa
 	}})
 	end := a.follow()
 	switch f := end.Err; {
+	case end.Invalid != "":
+		return nil, errors.New(end.Invalid)
 	case f == nil:
 		return end.body, nil
 	case a.refused != nil:
@@ -105,11 +107,12 @@ func (a *attempt) handle(f frame) {
 	switch {
 	case f.request != nil:
 		a.begin(f.request)
+	case f.Invalid != "" && f.Op == "write":
+		a.send(frame{Op: "resume", ID: f.ID, Err: a.failureOf(errors.New(f.Invalid))})
+	case f.Invalid != "":
+		a.refuse(errors.New(f.Invalid))
 	case f.Op == "heartbeat":
-		if err := reprise.Heartbeat(a.ctx, valueOfBody(f.body)); err != nil && a.ctx.Err() == nil && a.refused == nil {
-			a.refused = err
-			a.send(frame{Op: "abort", Err: a.failureOf(err)})
-		}
+		a.refuse(reprise.Heartbeat(a.ctx, valueOfBody(f.body)))
 	case f.Op == "spent":
 		reprise.Spent(a.ctx, f.Count)
 	case f.Op == "write":
@@ -124,6 +127,14 @@ func (a *attempt) handle(f frame) {
 		_, _ = reprise.Progress[reprise.Raw](a.ctx) // Raw cannot fail
 	default:
 		a.guest.lose(fmt.Errorf("an attempt has sent the unknown frame %q", f.Op))
+	}
+}
+
+// refuse asks the guest to end the attempt, unless err is nil or it has been asked already.
+func (a *attempt) refuse(err error) {
+	if err != nil && a.ctx.Err() == nil && a.refused == nil {
+		a.refused = err
+		a.send(frame{Op: "abort", Err: a.failureOf(err)})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 
@@ -53,6 +54,10 @@ type frame struct {
 	Data   json.RawMessage `json:"data,omitempty"`
 	State  json.RawMessage `json:"state,omitempty"`
 
+	// Invalid names a field with a value of the wrong type. That may come from the user's code, such as a limit of 1.5.
+	// So it is a bug of that code, and must not end the host: the next worker would get the same work.
+	Invalid string `json:"invalid,omitempty"`
+
 	body  json.RawMessage // nil: there is no value
 	bytes int             // about how much memory a frame has that was read
 	// request is set if the frame begins one.
@@ -84,7 +89,10 @@ func readFrame(in *bufio.Reader) (f frame, _ error) {
 	if _, err := io.ReadFull(in, data); err != nil {
 		return f, err
 	}
-	if err := json.Unmarshal(data[:header], &f); err != nil {
+	err := json.Unmarshal(data[:header], &f)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && f.Op != "" {
+		f.Invalid = fmt.Sprintf("%s: %q must be %s; got %s", f.Op, wrong.Field, formOf(wrong.Type), wrong.Value)
+	} else if err != nil {
 		return f, fmt.Errorf("read the header of a frame: %w", err)
 	}
 	if body > 0 {

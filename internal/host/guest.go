@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -195,7 +196,11 @@ func (t *talk) exchange(fact frame) (commands []frame, idle frame) {
 		<-t.ready
 		commands = append(commands, t.take()...)
 	}
-	return commands[:len(commands)-1], commands[len(commands)-1]
+	idle = commands[len(commands)-1]
+	if i := slices.IndexFunc(commands, func(f frame) bool { return f.Invalid != "" }); i >= 0 {
+		idle.At, idle.Err = commands[i].At, &failure{Message: commands[i].Invalid, Bug: true}
+	}
+	return commands[:len(commands)-1], idle
 }
 
 // ask is [talk.exchange] in a talk of its own.

@@ -50,14 +50,28 @@ func TestAFullInboxHoldsTheGuestBack(t *testing.T) {
 	})
 }
 
-type endlessSpaces struct{}
+func TestAFieldOfTheWrongTypeIsABugOfTheCode(t *testing.T) {
+	var frames []byte
+	for _, header := range []string{`{"op":"map","limit":1.5,"to":1,"at":"app.ts:7"}`, `{"op":"idle","to":1}`} {
+		frames = append(binary.LittleEndian.AppendUint64(frames, uint64(len(header))), header...)
+	}
+	g := newGuest(bytes.NewReader(frames), io.Discard)
+	talk := g.open(0)
+	g.route(func(f frame) { t.Fatalf("%s has found no talk", f.Op) })
+	_, idle := talk.exchange(frame{Op: "run"})
+	if f := idle.Err; f == nil || !f.Bug || idle.At != "app.ts:7" || !strings.HasPrefix(f.Message, `map: "limit" must be a whole number`) {
+		t.Errorf("got %+v at %s", f, idle.At)
+	}
+}
 
-func (endlessSpaces) Read(p []byte) (int, error) { return len(p), nil }
+type endlessBytes struct{}
+
+func (endlessBytes) Read(p []byte) (int, error) { return len(p), nil }
 
 func TestAHugeBodyIsOnlyTooLarge(t *testing.T) {
 	const header, size = `{"op":"return"}`, maxPartBytes + 1
 	start := append(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, uint32(len(header))), size), header...)
-	in := bufio.NewReader(io.MultiReader(bytes.NewReader(start), io.LimitReader(endlessSpaces{}, size)))
+	in := bufio.NewReader(io.MultiReader(bytes.NewReader(start), io.LimitReader(endlessBytes{}, size)))
 	f, err := readFrame(in)
 	if err != nil {
 		t.Fatal(err)

@@ -162,7 +162,9 @@ type underWay struct {
 	answers chan frame
 }
 
-func (s *scripted) ask(name, params, body string) underWay { return s.askIn(frame{}, name, params, body) }
+func (s *scripted) ask(name, params, body string) underWay {
+	return s.askIn(frame{}, name, params, body)
+}
 
 func (s *scripted) askIn(attempt frame, name, params, body string) underWay {
 	s.mu.Lock()

@@ -70,12 +70,6 @@ func (s *session) serve(r *request) (json.RawMessage, error) {
 	})
 }
 
-// stop answers at once. The reply to serve tells when the worker has stopped.
-func (s *session) stop(*request) (json.RawMessage, error) {
-	s.stopWorker()
-	return nil, nil
-}
-
 func (s *session) stopWorker() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

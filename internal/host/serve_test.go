@@ -3,9 +3,11 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,6 +17,8 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/goworker"
+	"github.com/reprise-run/reprise/worker"
 )
 
 const workBinding = `{"activities": [{"name": "work"}]}`
@@ -327,4 +331,44 @@ func TestABlockedGuestIsNotReadyAndGetsNoWork(t *testing.T) {
 	awaitAnswer(t, "200 OK", func() string { return probe(health) })
 	s.ask("stop", "", "").value()
 	serving.value() // long before its grace
+}
+
+func TestADisconnectedWorkerGivesItsWorkBackAndReturns(t *testing.T) {
+	node := startEmptyNode(t, reprise.NewRegistry())
+	c, err := client.Dial([]string{node.APIAddr()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	r, began, unblock := reprise.NewRegistry(), make(chan struct{}, 2), make(chan struct{})
+	work := reprise.NewActivity[reprise.None, int]("work")
+	reprise.Bind(r, work, func(context.Context, reprise.None) (int, error) {
+		began <- struct{}{}
+		<-unblock
+		return 1, nil
+	})
+	w, err := worker.New(c, r, worker.WithLogger(slog.New(slog.DiscardHandler)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	stopped := make(chan error)
+	go func() { stopped <- w.Run(ctx) }()
+	s := startScripted(t, node, "")
+	result := s.job("a", "work", "")
+	<-began
+	goworker.Of(w).Pause()
+	goworker.Of(w).Disconnect()
+	other, _ := s.serve("", workBinding)
+	s.answer(s.next("attempt"), returnOf("2"))
+	result.gives("2")
+	s.ask("stop", "", "").value()
+	other.value()
+
+	close(unblock)
+	goworker.Of(w).Resume()
+	s.job("b", "work", "").gives("1")
+	if stop(); <-stopped != nil {
+		t.Error("the worker has stopped with an error")
+	}
 }

@@ -53,7 +53,7 @@ func newSession(g *guest, b backend, codec reprise.Codec, log *slog.Logger) *ses
 	g.keys, _ = envelope.Split(codec)
 	s := &session{guest: g, backend: b, codec: codec, log: log, pongs: make(chan struct{}, 1)}
 	s.handlers = map[string]func(*request) (json.RawMessage, error){
-		"serve": s.serve, "stop": s.stop, "preflight": s.preflight,
+		"serve": s.serve, "preflight": s.preflight,
 		"start": withClient(startRun), "result": withClient(awaitResult), "status": withClient(readStatus),
 		"raise": withClient(raiseEvent), "query": withClient(askQuery), "update": withClient(askUpdate),
 		"signal": withClient(signalEntity), "call": withClient(callEntity), "state": withClient(readState),
@@ -107,6 +107,11 @@ func (s *session) begin(f frame) {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.abort, f.request = r.cancel, r
 	switch {
+	case f.Invalid != "":
+		go r.reply(nil, invalid(errors.New(f.Invalid)))
+	case f.Name == "stop": // the reply to serve tells when the worker has stopped
+		s.stopWorker()
+		go r.reply(nil, nil)
 	case f.Attempt != 0: // its message ID may depend on the heartbeats before it, so it waits for its turn
 		if f.Attempt < 0 || !s.guest.find(f.Attempt).deliver(f) {
 			go r.reply(nil, errAttemptOver)
