@@ -16,8 +16,8 @@ var compilePebble = strings.Fields(`
 	cluster cluster/internal/hosts/activities cluster/httpapi cluster/internal/jobs cluster/server
 	cluster/internal/backups cluster/internal/collector cluster/internal/member/control cluster/internal/manage/family cluster/internal/inspect
 	cluster/internal/dispatch cluster/internal/manage cluster/internal/member/local cluster/internal/meters cluster/internal/member/route
-	cmd/reprise/internal/nodes embedded internal/journal internal/settings internal/valuefiles
-	partition/leader partition/leader/internal/state raftlog raftlog/internal/scrub`)
+	cmd/reprise/internal/nodes embedded internal/host internal/journal internal/settings internal/valuefiles
+	partition/leader partition/leader/internal/state raftlog raftlog/internal/scrub reprisetest`)
 
 func TestFewPackagesCompilePebble(t *testing.T) {
 	const module = "github.com/reprise-run/reprise/"
