@@ -52,6 +52,7 @@ func (r *run) runBlock(b *block, o *reprise.Orchestration, begin fact) error {
 	}
 	r.blocks[b.id] = b
 	r.open++
+	defer func() { b.ended = true }() // also after a panic
 	me := strand{b, owner}
 	for next, _ := r.advance(me, begin); ; {
 		switch {

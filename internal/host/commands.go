@@ -90,7 +90,7 @@ func (s *step) begin(b *block, c frame) {
 		return
 	}
 	w := s.waitOf(b, c)
-	if w.id, w.block, w.source = c.ID, b, sourceOf(c); c.Kind == "background" {
+	if w.id, w.block, w.source, w.bugs = c.ID, b, sourceOf(c), s.bugs; c.Kind == "background" {
 		s.inBackground(w)
 	} else {
 		s.waits = append(s.waits, w)

@@ -34,6 +34,9 @@ type run struct {
 	errors     errorTable
 	// unanswered counts the commands that will get a "resume", and open the blocks whose functions have not returned.
 	unanswered, open int
+	// bugs counts the steps that a panic has cut short, and lastBug describes the newest. The run goes on after one only to fail.
+	bugs    int
+	lastBug reprise.PanicError
 }
 
 // fact is a frame for the guest, with the names that a mistake in its handling needs.
@@ -51,6 +54,7 @@ func (g *guest) orchestrator(name, version string) func(*reprise.Orchestration, 
 			talk: t, o: o, hosted: hosted, engine: hosted.Handle().(*engine.Handle),
 			blocks: map[int]*block{}, futures: map[int]*future{}, conditions: map[int]*bool{},
 			unanswered: 1, // like each block, the run has somebody who waits for it
+			lastBug:    reprise.PanicError{Value: "the host has refused a step of the code"},
 		}
 		// Coroutines and queries outlast this function, so the guest needs the run until the engine closes it.
 		r.engine.Guest().Begin(func() {
@@ -163,6 +167,7 @@ func (r *run) moveTo(s engine.Source) (before engine.Source) { return r.engine.G
 // panicFor passes on the bug that a frame reports.
 func (r *run) panicFor(f frame) {
 	r.moveTo(engine.Source{At: f.At, Stack: f.Err.Stack})
+	r.lastBug = reprise.PanicError{Value: f.Err.Message, Stack: f.Err.Stack}
 	panic(f.Err.Message)
 }
 

@@ -113,6 +113,37 @@ func TestMistakeParksTheRun(t *testing.T) {
 	}
 }
 
+func TestBugThatMayFailUndoesTheSaga(t *testing.T) {
+	bug := func(p puppetBlock) (json.RawMessage, *failure) {
+		return p.wait(frame{Op: "return", Err: &failure{Message: "x is undefined", Bug: true}})
+	}
+	r := newBareRun(t, func(p puppetBlock) (json.RawMessage, *failure) {
+		return p.waitWith(frame{Op: "block", Kind: "saga"}, func(p puppetBlock) (json.RawMessage, *failure) {
+			p.with(frame{Op: "onFailure", Saga: p.id, Name: "the gift"}, func(p puppetBlock) (json.RawMessage, *failure) { return p.call("refund", nil) })
+			then := func(in puppetBlock) (json.RawMessage, *failure) {
+				in.await(in.do(frame{Op: "start", Target: activityTarget("work"), Saga: p.id, Undo: activityTarget("release")}))
+				return bug(in)
+			}
+			return nil, p.gather(then, func(p puppetBlock) (json.RawMessage, *failure) {
+				return p.waitWith(frame{Op: "block", Kind: "scope"}, then)
+			})
+		})
+	})
+	r.LetFail(true)
+	episode, steps := must(r.begin("1")), ""
+	for len(results(episode, "1")) > 0 {
+		for _, e := range episode.Decided {
+			if task, ok := e.Body.(*history.TaskScheduled); ok {
+				steps += task.Name + " "
+			}
+		}
+		episode = must(r.turn(results(episode, "1")...))
+	}
+	if end := episode.Completion(); steps != "work work release release refund " || end == nil || end.Failure.Message != "x is undefined" {
+		t.Errorf("the steps are %q, and the end is %+v", steps, end)
+	}
+}
+
 func TestInputThatDoesNotFitParksTheRun(t *testing.T) {
 	_, err := newBareRun(t, nil).begin(unfitValue)
 	if want := `it does not read the input of orchestration "main"`; !strings.Contains(fmt.Sprint(err), want) {

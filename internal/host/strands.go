@@ -40,6 +40,7 @@ type wait struct {
 	what   string // names its value
 	do     func(o *reprise.Orchestration) (json.RawMessage, error)
 	inner  *block // the block that it opens, if any
+	bugs   int    // that the run had before
 }
 
 // step is the work that one fact leads to.
@@ -55,6 +56,12 @@ type step struct {
 // strand, if any, and the guest's answer to the fact.
 func (r *run) advance(at strand, f fact) (next *wait, idle frame) {
 	s := &step{run: r, strand: at, facts: []fact{f}}
+	done := f.Op == "handle" // the panic of a handler fails only its update
+	defer func() {
+		if !done {
+			r.bugs++
+		}
+	}()
 	for first := true; len(s.facts) > 0; first = false {
 		commands, answer := r.exchange(s.facts[0])
 		if s.facts = s.facts[1:]; first {
@@ -73,6 +80,7 @@ func (r *run) advance(at strand, f fact) (next *wait, idle frame) {
 			s.startHelper(w)
 		}
 	}
+	done = true
 	return next, idle
 }
 
@@ -127,16 +135,21 @@ func (r *run) help(b *block, w *wait) {
 }
 
 // waitFor returns the fact that ends a wait. There is none for a block in which the run has continued as new: the block
-// around it ends, too.
+// around it ends, too. Nor is there one after a bug. The guest would go on from commands that were dropped, and a second panic
+// would interrupt the undo of a saga.
 func (r *run) waitFor(w *wait) (_ fact, ok bool) {
 	r.moveTo(w.source)
 	value, err := w.do(w.block.o)
-	if w.inner != nil && w.inner.continues {
-		r.unanswered--
+	switch {
+	case w.bugs != r.bugs:
+		r.end(w.block, nil, new(r.lastBug))
+	case w.inner != nil && w.inner.continues:
 		r.continueAsNew(w.block, err)
-		return fact{}, false
+	default:
+		return fact{frame{Op: "resume", ID: w.id, Err: r.errors.failureOf(err), body: value}, w.source, w.what}, true
 	}
-	return fact{frame{Op: "resume", ID: w.id, Err: r.errors.failureOf(err), body: value}, w.source, w.what}, true
+	r.unanswered--
+	return fact{}, false
 }
 
 func (f fact) cancels() bool {
