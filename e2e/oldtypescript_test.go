@@ -34,7 +34,7 @@ var oldPackageRuns = []struct {
 	{"own-saga-fails", "a b! c x", awaitHold, nil, history.Failed, "a b! c -c -b! -a"},
 	{"own-undoing", "a b~ x", awaitHold, nil, history.Failed, "a b~ -b~ -a"},
 	{"own-event", "a away b", awaitBooking, raiseGoOn, history.Completed, "a b"},
-	{"own-canceled", "a b! c", awaitHold, cancelAndAwaitUndo, history.Canceled, "a b! -b! -a"},
+	{"own-canceled", "a b! c", awaitHold, cancelAndAwaitAbort, history.Canceled, "a b! -b! -a"},
 	{"own-cleaning-up", "a~ away", cancelAndAwaitHold, nil, history.Canceled, "a~ -a~"},
 	{"own-stream", "p1 w1 p2 w2! p3", awaitHold, nil, history.Completed, "w1 w2!"},
 	{"own-heartbeat", "h!", awaitHold, nil, history.Completed, "h!"},
@@ -64,17 +64,19 @@ func cancelAndAwaitHold(s *openStory, id string) {
 	awaitHold(s, id)
 }
 
-func cancelAndAwaitUndo(s *openStory, id string) {
+func cancelAndAwaitAbort(s *openStory, id string) {
 	awaitHold(s, id)
 	cancelRun(s, id)
-	s.ends(id, history.Canceled)
+	eventually(s.t, id+" has aborted its request", func() bool { return !slices.Contains(s.bank.holding(), id) })
 }
 
 // TestRunsOfTheOldTypeScriptPackage kills a node of the previous release, and a worker on the package of release 0.6.
-// The same worker ends its runs on a node of this release, beside a ported one.
+// The same worker ends its runs on a node of this release, beside one on today's package.
 func TestRunsOfTheOldTypeScriptPackage(t *testing.T) {
 	dose.FullOnly(t, "builds another release, and starts Node.js")
 	project := javascript.Open(t, "..", "e2e/javascript")
+	javascript.Open(t, "..", "typescript") // ported.js needs its build
+	t.Setenv("REPRISE_BINARY", program(t))
 	s := startOpenStory(t, testcluster.Config{Nodes: 1, Role: "plain node", Program: previousProgram(t), Console: true}, []string{"own", "shared"})
 	old := withOldPackage(t)
 	killOld := s.startNodeJS(project, old)
@@ -92,7 +94,10 @@ func TestRunsOfTheOldTypeScriptPackage(t *testing.T) {
 	})
 	s.awaitLevel(layout.FormatLevel)
 	s.startNodeJS(project, old)
+	s.startPorted(project, ".v2")
+	s.start("own-new", reprise.NewOrchestrator[string, reprise.None]("open.saga.v2"), "a b! x")
 	s.finishOldRuns("own")
+	s.wantEnd("own-new", history.Failed, "a b! -b! -a", false)
 	s.read("own", reader, "")
 	var words []string
 	for _, item := range reader.items {
@@ -102,13 +107,8 @@ func TestRunsOfTheOldTypeScriptPackage(t *testing.T) {
 		t.Errorf("the stream has %q; want %q", got, openStream)
 	}
 
-	startPorted := func() func() {
-		w := s.addWorker("ported", "")
-		return func() { s.must(w.Nodes[0].Kill()) }
-	}
-	killPorted := startPorted()
-
 	// While the ported worker is gone, its run must not fail on the old one. A run that begins then is an old run.
+	killPorted := s.startPorted(project, "")
 	s.start("shared-new", openSaga, "a b! c")
 	awaitHold(s, "shared-new")
 	killPorted()
@@ -119,7 +119,7 @@ func TestRunsOfTheOldTypeScriptPackage(t *testing.T) {
 	})
 	s.start("shared-meanwhile", openSaga, "a away b")
 	awaitBooking(s, "shared-meanwhile")
-	startPorted()
+	s.startPorted(project, "")
 	raiseGoOn(s, "shared-meanwhile")
 	s.finishOldRuns("shared")
 	s.wantEnd("shared-meanwhile", history.Completed, "a b", true)
@@ -159,14 +159,25 @@ func withOldPackage(t *testing.T) string {
 	}
 	release := all[slices.IndexFunc(all, func(r releases.Release) bool { return r.Name == "0.6" })]
 	dir := t.TempDir()
-	program := filepath.Join(dir, "typescript/released.js")
+	copied := filepath.Join(dir, "typescript/released.js")
 	code, readErr := os.ReadFile("javascript/testdata/released.js")
 	peers, absErr := filepath.Abs("javascript/node_modules")
 	if err := errors.Join(readErr, absErr, releases.Checkout(t.Context(), release.Commit, dir, "typescript"),
-		os.Symlink(peers, filepath.Join(dir, "node_modules")), os.WriteFile(program, code, 0o600)); err != nil {
+		os.Symlink(peers, filepath.Join(dir, "node_modules")), os.WriteFile(copied, code, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	return program
+	return copied
+}
+
+// startPorted starts a worker on today's package, and waits until it has passed preflight. suffix ends its names.
+func (s *openStory) startPorted(project javascript.Project, suffix string) (kill func()) {
+	kill = s.startNodeJS(project, "testdata/ported.js", suffix)
+	eventually(s.t, "the ported worker takes runs", func() bool {
+		all, err := s.api.Workers(s.ctx)
+		s.must(err)
+		return slices.ContainsFunc(all, func(w history.Worker) bool { return w.BindsInGo(history.OrchestratorWork, openSaga.Name()+suffix) })
+	})
+	return kill
 }
 
 // startNodeJS starts a worker, which runs until it is killed or the test ends.
