@@ -1,8 +1,8 @@
 // Asks the agent, and shows its answer as it is made: node ask.ts acme "Please refund order 7"
 import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
+import { Client } from "@reprise-run/sdk";
 import { ask, decide, Output, type Part } from "./agent.ts";
-import { client } from "./client.ts";
 
 const [tenant, question] = process.argv.slice(2);
 if (!tenant || !question) {
@@ -11,10 +11,11 @@ if (!tenant || !question) {
 }
 
 function shown({ kind, text }: Part): string {
-  return { question: `> ${text}\n`, text, tool: `\n  [${text}]\n`, approval: `\nApprove ${text}? (y/n) ` }[kind];
+  return { text, tool: `\n  [${text}]\n`, approval: `\nApprove ${text}? (y/n) ` }[kind];
 }
 
-const keyboard = createInterface({ input: process.stdin, terminal: false });
+await using client = new Client();
+using keyboard = createInterface({ input: process.stdin, terminal: false });
 const lines: AsyncIterator<string, undefined> = keyboard[Symbol.asyncIterator]();
 const decided = new Set<string>();
 
@@ -33,7 +34,6 @@ for await (const change of reader) {
     await decide(client, id, part.id, (await lines.next()).value?.trim() === "y");
   }
 }
-console.log(`\n\n${id}: ${reader.status ?? "purged"}`);
-process.exitCode = reader.status === "Completed" ? 0 : 1;
-keyboard.close();
-await client.stop();
+const { status } = await client.status(id);
+console.log(`\n\n${id}: ${status}`);
+process.exitCode = status === "Completed" ? 0 : 1;

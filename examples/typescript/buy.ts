@@ -1,7 +1,6 @@
 // Places an order, and waits for its end: node buy.ts order-1 9000
-import { RunFailed } from "@reprise-run/durabletask";
+import { Client, RunFailed } from "@reprise-run/sdk";
 import { Checkout } from "./checkout.ts";
-import { client } from "./client.ts";
 
 const [id, cents = ""] = process.argv.slice(2);
 if (!id || !/^\d+$/.test(cents)) {
@@ -9,6 +8,7 @@ if (!id || !/^\d+$/.test(cents)) {
   process.exit(2);
 }
 
+await using client = new Client();
 try {
   const run = await client.start(Checkout, id, { id, cents: Number(cents) }, { join: true });
   console.log(await run.result());
@@ -16,6 +16,4 @@ try {
   if (!(error instanceof RunFailed)) throw error;
   console.error(error.message);
   process.exitCode = 1;
-} finally {
-  await client.stop();
 }

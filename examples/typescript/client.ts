@@ -1,4 +1,0 @@
-import { Client } from "@reprise-run/durabletask";
-import { connection } from "./settings.ts";
-
-export const client = new Client(connection);
