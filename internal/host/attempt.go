@@ -61,6 +61,8 @@ func (g *guest) runAttempt(ctx context.Context, name string, input json.RawMessa
 		return end.body, nil
 	case a.refused != nil:
 		return nil, a.refused
+	case f.Unfit && end.Kind == "result": // the work is done, so it must not run again
+		return nil, reprise.NonRetryable(&reprise.PayloadError{What: fmt.Sprintf("output of activity %q", name), Err: errors.New(f.Message)})
 	case f.Unfit:
 		return nil, &internalapi.Unfit{Err: errors.New(f.Message)}
 	case f.Bug:
