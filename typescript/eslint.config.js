@@ -16,6 +16,7 @@ export default defineConfig(
     rules: {
       "@typescript-eslint/no-confusing-void-expression": "off", // "return f()" ends a function early
       "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
+      "@typescript-eslint/no-unused-vars": ["error", { ignoreUsingDeclarations: true }],
       // The test runner waits for its tests.
       "@typescript-eslint/no-floating-promises": [
         "error",

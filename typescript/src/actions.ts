@@ -5,7 +5,7 @@ import { Future, mustAwait, waitFor } from "./future.ts";
 import type { ExternalEvent } from "./messages.ts";
 import { type ActivityOptions, type ChildOptions, override, type Place, type Queue } from "./options.ts";
 import type { Orchestration } from "./orchestration.ts";
-import { type Args, Codec, type MaybeSchema, type Received, type Sent } from "./schema.ts";
+import { type Args, checkJson, Codec, type MaybeSchema, type Received, type Sent } from "./schema.ts";
 import { here } from "./site.ts";
 
 export interface Signature<I extends MaybeSchema, O extends MaybeSchema> {
@@ -137,7 +137,9 @@ export function send<From extends Sender, T = void>(
   from: From, at: string, make: () => [Header, string | undefined], decode?: (raw: unknown) => T,
 ): Sending<From, T> {
   if (from instanceof EntityContext) {
-    from.outbox.push(make());
+    const message = make();
+    checkJson(message[0], "an option");
+    from.outbox.push(message);
     return undefined as Sending<From, T>;
   }
   const [header, body] = from.execution.orPark(at, make);

@@ -34,7 +34,7 @@ export class Attempt {
   readonly #used = new Set<string>();
   readonly #abort = new AbortController();
   readonly #stopping = new AbortController();
-  readonly #writes = new Map<number, PromiseWithResolvers<void> & { bytes: number }>();
+  readonly #writes = new Map<number, PromiseWithResolvers<undefined> & { bytes: number }>();
   #lastWrite = 0;
   #unconfirmedBytes = 0;
   #writeError: Error | undefined;
@@ -104,7 +104,7 @@ export class Attempt {
 
   /** @internal */
   write(name: string, keep: boolean, encode: () => string | undefined): Promise<void> {
-    const write = { ...Promise.withResolvers<void>(), bytes: 0 };
+    const write = { ...Promise.withResolvers<undefined>(), bytes: 0 };
     write.promise.catch((error: unknown) => (this.#writeError ??= error as Error));
     try {
       if (this.#returned) throw new Error(`write to ${name}: the activity has returned`);
@@ -154,7 +154,7 @@ export class Attempt {
     this.#writes.delete(id);
     this.#unconfirmedBytes -= write.bytes;
     if (err) write.reject(stepError(err, this.conversation));
-    else write.resolve();
+    else write.resolve(undefined);
   }
 
   /** @internal The host is gone. */
@@ -178,7 +178,7 @@ export class Attempt {
   #return(err: Failure | undefined, body?: string, kind?: string): void {
     this.#sendHeartbeat();
     this.#returned = true;
-    for (const write of this.#writes.values()) write.resolve(); // the items of a failed attempt are retracted anyway
+    for (const write of this.#writes.values()) write.resolve(undefined); // the items of a failed attempt are retracted anyway
     this.#host.send({ op: "return", to: this.conversation, err, kind }, body);
   }
 }

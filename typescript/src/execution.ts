@@ -3,7 +3,7 @@
 import { bugOf, failureOf, failureOrBug, isDeliberate, stepError, unfitOrBug } from "./errors.ts";
 import { type Body, encodeFrame, type Failure, type Frame, type Header, parseBody } from "./frames.ts";
 import { ambient } from "./guards.ts";
-import type { Codec, MaybeSchema } from "./schema.ts";
+import { checkJson, type Codec, type MaybeSchema } from "./schema.ts";
 
 export interface RunInfo {
   instanceId: string;
@@ -20,8 +20,8 @@ export interface Block {
   readonly id: number;
   /** The number of the critical section around it. */
   readonly section?: number | undefined;
-  /** Promise.all has failed in it, so it may end before its other work. */
-  abandonsWork?: boolean;
+  /** Counts the calls of Promise.all that have failed, and still have pending cases. The block may end without these. */
+  abandoned?: number;
 }
 
 /** A command that the host will resume. */
@@ -157,7 +157,8 @@ export class Execution {
 
   /** Adds a command to the step, and returns its number. */
   command(block: Block, header: Header, at: string, body?: Body): number {
-    if (this.#readOnly) throw new TypeError(`${at}: a query, a check or a condition must only read`);
+    if (this.#readOnly && header.op !== "log") throw new TypeError(`${at}: a query, a check or a condition must only read`);
+    this.orPark(at, () => checkJson(header, "an option"));
     const id = ++this.#lastId;
     this.#commands.push(encodeFrame({ ...header, to: this.#to, id, in: block.id, at }, body));
     this.#lastAt = at;
@@ -215,7 +216,7 @@ export class Execution {
 
   /** Ends a block without an error. It must not leave work behind by accident. */
   succeed(block: Block, header: Header, at: string, body: Body): void {
-    const pending = block.abandonsWork ? undefined : this.#waits.values().find((wait) => wait.block === block && !wait.optional);
+    const pending = block.abandoned ? undefined : this.#waits.values().find((wait) => wait.block === block && !wait.optional);
     if (pending) this.demand(pending.at, "this still waits when its block returns; await the function that it is in, or use start or o.background");
     this.command(block, header, at, body);
     if (block === this.root) this.#ended = this.#succeeded = true;
@@ -253,6 +254,7 @@ export class Execution {
   }
 
   beganRealWork(at: string, isBug: boolean): void {
+    if (this.#readOnly) return; // it cannot wait
     this.#realWorkAt = at;
     if (isBug) this.park(at, notDurable);
   }

@@ -59,7 +59,8 @@ function watchAll(): void {
     const cases = Array.from(values, (value) => Promise.resolve(value));
     if (isOwn(at)) for (const each of cases) each.then(check, check);
     return native.call(this, cases).catch((error: unknown) => {
-      block.abandonsWork = true;
+      block.abandoned = (block.abandoned ?? 0) + 1;
+      void Promise.allSettled(cases).then(() => (block.abandoned = (block.abandoned ?? 1) - 1));
       throw error;
     });
   });

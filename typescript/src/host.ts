@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { requestError } from "./errors.ts";
 import { type Body, encodeFrame, type Frame, FrameReader, type Header } from "./frames.ts";
 import { ambient } from "./guards.ts";
+import { checkJson } from "./schema.ts";
 
 /* eslint-disable @typescript-eslint/no-require-imports -- the package is built as CommonJS */
 const { version } = require("../package.json") as { version: string };
@@ -112,6 +113,7 @@ export class Host {
     if (ambient.getStore()) throw new TypeError("an orchestrator cannot use a client; do that in an activity");
     this.gone.throwIfAborted();
     signal?.throwIfAborted();
+    checkJson(params ?? {}, `an option of ${name}`);
     const to = --this.#lastRequest;
     this.send({ op: "request", to, name, params, attempt }, body);
     const { promise, resolve, reject } = Promise.withResolvers<Buffer>();

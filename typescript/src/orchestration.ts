@@ -146,7 +146,7 @@ export class Orchestration {
   withTimeout<T>(duration: Duration, future: Future<T>): Promise<T> {
     const at = here();
     idsOf(this.execution.current(at), [future], at);
-    return future.awaited(at, { duration });
+    return future.awaited(at, { duration: required(duration) });
   }
 
   /** Is `all` for a list of items, of which at most `limit` are under way at a time. */
@@ -184,7 +184,7 @@ export class Orchestration {
 
   /** Runs a function as a scope. After the time limit, it cancels the scope and throws TimedOut. */
   within<T>(duration: Duration, fn: BlockFunction<T>): Promise<T> {
-    return runBlock(this.execution, { kind: "within", duration }, here(), fn);
+    return runBlock(this.execution, { kind: "within", duration: required(duration) }, here(), fn);
   }
 
   /** Runs a function that no cancellation reaches, such as a cleanup. */
@@ -257,7 +257,7 @@ export class Orchestration {
   }
 
   #timer(duration: Duration, options: TimerOptions | undefined, at: string): Future<void> {
-    return new Future(this.execution, { op: "timer", duration, name: options?.name }, at, () => undefined);
+    return new Future(this.execution, { op: "timer", duration: required(duration), name: options?.name }, at, () => undefined);
   }
 
   #waitForFutures<T>(op: string, futures: readonly Future<unknown>[], at: string, decode: (raw: unknown) => T): Promise<T> {
@@ -281,6 +281,11 @@ function beginBlock<T>(execution: Execution, header: BlockHeader, at: string, fn
     return undefined;
   });
   return result;
+}
+
+/** Without a duration, the host would not wait, or set no limit. It refuses this text. */
+function required(duration: Duration | undefined): string | number {
+  return duration ?? "undefined";
 }
 
 function decodeAll<T>(futures: readonly Future<T>[], raw: unknown): T[] {

@@ -4,7 +4,7 @@ import type { EntityContext } from "./entities.ts";
 import { Operation, type OperationFunction } from "./operation.ts";
 import type { ActivityLimits, Queue, ScheduleOptions } from "./options.ts";
 import type { Orchestration } from "./orchestration.ts";
-import type { MaybeSchema, Received, Returned, Schema, Sent } from "./schema.ts";
+import { checkJson, type MaybeSchema, type Received, type Returned, type Schema, type Sent } from "./schema.ts";
 import { here } from "./site.ts";
 
 export type ActivityFunction<I extends MaybeSchema, O extends MaybeSchema> =
@@ -30,10 +30,11 @@ export class Bindings {
   /** The host has got them. */
   sealed = false;
 
-  toJSON(): object {
+  /** Returns the body of the requests "serve" and "preflight". */
+  describe(options: object): string {
     const placed = ({ queue, ...rest }: Placement<MaybeSchema>) => ({ queue, places: "place" in rest && rest.place !== undefined });
     const operations = Map.groupBy(this.operations.values(), ({ descriptor }) => descriptor.entity.name);
-    return {
+    const bindings = {
       orchestrators: Array.from(this.orchestrators.values(), ({ descriptor: { name, version, placement }, options }) =>
         ({ ...options, name, version, ...placed(placement) })),
       activities: Array.from(this.activities.values(), ({ descriptor: { name, target, lists, jobs }, options }) =>
@@ -42,6 +43,8 @@ export class Bindings {
       queues: this.queues,
       schedules: this.schedules,
     };
+    checkJson({ ...options, bindings }, "an option of the worker");
+    return JSON.stringify({ ...options, bindings });
   }
 }
 

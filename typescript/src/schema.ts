@@ -127,6 +127,12 @@ export function toJson(value: unknown, what: string): string | undefined {
   return new Codec(unchecked(), "result", what).stringify(value);
 }
 
+/** Throws if JSON would change an option, as it turns a duration of NaN into none. */
+export function checkJson(value: object, what: string): void {
+  const fault = faultOf(value, 0);
+  if (fault) throw new PayloadError(`${what} cannot be sent as JSON: ${fault.slice(1)}`);
+}
+
 function describe({ message, path }: Issue): string {
   if (!path?.length) return message;
   return `${path.map((part) => String(typeof part === "object" ? part.key : part)).join(".")}: ${message}`;
@@ -147,7 +153,7 @@ function isEmptyObject(value: unknown): boolean {
   return isPlain(value) && Object.keys(value).length === 0;
 }
 
-const maxDepth = 200;
+const maxDepth = 1000;
 
 /** Returns the path and the kind of the first part that JSON would change. */
 function faultOf(value: unknown, depth: number): string | undefined {

@@ -47,10 +47,10 @@ export class TestNode extends Registry implements AsyncDisposable {
 
   #connect(): Host {
     if (this.#host) return this.#host;
+    const body = this.bindings.describe({});
     const host = new Host({ test: true });
     Dispatcher.attach(host, this.bindings);
-    const serve = { name: "serve", body: JSON.stringify({ bindings: this.bindings }), background: true };
-    host.request(serve).catch((error: unknown) => host.close(error as Error));
+    host.request({ name: "serve", body, background: true }).catch((error: unknown) => host.close(error as Error));
     return (this.#host = host);
   }
 }

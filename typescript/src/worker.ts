@@ -47,6 +47,8 @@ export class Worker extends Registry implements AsyncDisposable {
   #serving: Serving | undefined;
   #stopping = false;
   #awaited = false;
+  /** A method has thrown the worker's failure. */
+  #reported = false;
 
   constructor({ name, program, labels, activities, stopGrace, preflight, healthAddress, ...settings }: WorkerOptions = {}) {
     super();
@@ -62,7 +64,7 @@ export class Worker extends Registry implements AsyncDisposable {
     const stop = () => this.#beginStop();
     signal?.addEventListener("abort", stop);
     try {
-      await stopped;
+      await this.#report(stopped);
     } finally {
       signal?.removeEventListener("abort", stop);
     }
@@ -71,7 +73,7 @@ export class Worker extends Registry implements AsyncDisposable {
   /** Returns when the worker is connected. Unless `run` or `stop` is awaited, a later failure is an unhandled rejection. */
   async start(): Promise<void> {
     const { connected, stopped } = this.#serve();
-    await Promise.race([connected, stopped]);
+    await this.#report(Promise.race([connected, stopped]));
     void stopped.catch((error: unknown) => {
       if (!this.#awaited) throw error;
     });
@@ -81,7 +83,7 @@ export class Worker extends Registry implements AsyncDisposable {
   async stop(): Promise<void> {
     this.#awaited ||= this.#serving !== undefined;
     this.#beginStop();
-    await this.#serving?.stopped;
+    if (this.#serving && !this.#reported) await this.#report(this.#serving.stopped);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -90,9 +92,10 @@ export class Worker extends Registry implements AsyncDisposable {
 
   /** Replays the open runs with this code, without taking work, and returns the report. */
   async preflight({ signal }: { signal?: AbortSignal } = {}): Promise<PreflightReport> {
+    const body = this.bindings.describe(this.#options);
     const host = this.#connect();
     try {
-      return parseBody(await host.request({ name: "preflight", body: this.#body(), signal })) as PreflightReport;
+      return parseBody(await host.request({ name: "preflight", body, signal })) as PreflightReport;
     } finally {
       await host.close();
     }
@@ -100,6 +103,7 @@ export class Worker extends Registry implements AsyncDisposable {
 
   #serve(): Serving {
     if (this.#serving) return this.#serving;
+    const body = this.bindings.describe(this.#options);
     const host = this.#connect();
     const connected = Promise.withResolvers<undefined>();
     const onSignal = (signal: NodeJS.Signals) => {
@@ -111,13 +115,22 @@ export class Worker extends Registry implements AsyncDisposable {
     };
     const forgetSignals = () => stopSignals.forEach((signal) => process.off(signal, onSignal));
     for (const signal of stopSignals) process.on(signal, onSignal);
-    const stopped = host.request({ name: "serve", body: this.#body(), onFrame: () => connected.resolve(undefined) })
+    const stopped = host.request({ name: "serve", body, onFrame: () => connected.resolve(undefined) })
       .then(() => undefined)
       .finally(() => {
         forgetSignals();
         return host.close();
       });
     return (this.#serving = { host, connected: connected.promise, stopped });
+  }
+
+  async #report(outcome: Promise<void>): Promise<void> {
+    try {
+      await outcome;
+    } catch (error) {
+      this.#reported = true;
+      throw error;
+    }
   }
 
   #beginStop(): void {
@@ -130,9 +143,5 @@ export class Worker extends Registry implements AsyncDisposable {
     const host = new Host(this.#settings);
     Dispatcher.attach(host, this.bindings);
     return host;
-  }
-
-  #body(): string {
-    return JSON.stringify({ ...this.#options, bindings: this.bindings });
   }
 }

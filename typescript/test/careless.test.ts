@@ -1,4 +1,4 @@
-/* eslint-disable @typescript-eslint/no-floating-promises, reprise/deterministic -- these are the mistakes under test */
+/* eslint-disable @typescript-eslint/no-floating-promises -- these are the mistakes under test */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { stat } from "node:fs/promises";
@@ -122,6 +122,39 @@ parks("a Map", /value\.items is an instance of Map/, [], async (o) => {
 parks("an input that would lose a field", /lacks the field currency/, [], async (o) => {
   const withCurrency = { ...order, currency: "JPY" };
   await Charge.call(o, withCurrency); // here: an input that would lose a field
+});
+
+parks("a duration that is no number", /duration is NaN/, [], async (o) => {
+  await o.sleep(Number("1h")); // here: a duration that is no number
+});
+
+parks("a missing duration", /undefined/, [], async (o) => {
+  await o.sleep(undefined as never); // here: a missing duration
+});
+
+test("a saga undoes the steps of parallel helpers, and lets them clean up", async () => {
+  const ledger: string[] = [];
+  await assert.rejects(run((o) => Saga.run(o, (saga) => Promise.all([
+    o.sleep("1m").then(() => Decline.call(o)),
+    (async () => {
+      await saga.call(Charge, Refund, order);
+      try {
+        await Approved.wait(o);
+      } finally {
+        await o.shielded(() => Refund.call(o, order));
+      }
+    })(),
+  ])), ledger), Declined);
+  assert.deepEqual(ledger, ["charge", "refund", "refund"]);
+});
+
+test("an activity whose result JSON would change does not run again", async () => {
+  await using node = new TestNode();
+  const Total = new Activity("total", { output: unchecked<number>() });
+  let attempts = 0;
+  node.bind(Total, () => ++attempts * NaN);
+  await assert.rejects(node.run(Total.job()), /value is NaN/);
+  assert.equal(attempts, 1);
 });
 
 test("a result that does not fit parks the run", async () => {

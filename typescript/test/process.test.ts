@@ -106,7 +106,7 @@ test("another worker continues a run, and preflight finds a changed one", async 
 });
 
 test("the host's refusal is the reason", async () => {
-  const worker = new Worker({ addresses });
+  await using worker = new Worker({ addresses });
   worker.bind(new Activity("a", { timeout: "3 fortnights" }), () => undefined);
   await assert.rejects(worker.run(), /bind activity "a".*fortnights/);
   await using client = new Client({ addresses, tokenFile: join(import.meta.dirname, "missing") });
