@@ -131,6 +131,12 @@ export class Execution {
     const { id, err, body }: Answer = this.#bug ? { err: this.#bug } : this.#answer;
     const frames = this.#bug ? [] : this.#commands;
     frames.push(encodeFrame({ op: "idle", to: this.#to, id, err }, body));
+    if (this.#bug) { // if an operator lets the run fail, the functions of onFailure must still run
+      this.#bug = undefined;
+      this.#demands.clear();
+      this.#conditions.clear();
+      this.#ended = true;
+    }
     this.#commands = [];
     this.#answer = {};
     this.#succeeded = false;

@@ -1,6 +1,6 @@
 // The life of a host and its program, against a real node.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
@@ -8,9 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
-import { Activity, Client, ExternalEvent, Orchestrator, Worker } from "@reprise-run/sdk";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { Activity, Client, ExternalEvent, Orchestrator, Saga, Worker } from "@reprise-run/sdk";
 import { z } from "zod";
-import { binary, startNode } from "./support.ts";
+import { assertNamesLine, binary, startNode } from "./support.ts";
 
 const node = await startNode();
 after(() => node[Symbol.asyncDispose]());
@@ -103,6 +105,29 @@ test("another worker continues a run, and preflight finds a changed one", async 
   await second.start();
   await node.client.raise("wait", Go);
   assert.deepEqual([await run.result(), steps], [1, 1]);
+});
+
+test("why names the line of a bug, and let-fail undoes the saga", async () => {
+  const Buggy = new Orchestrator("buggy");
+  const Note = new Activity("note", { input: z.string() });
+  const notes: string[] = [];
+  await using worker = new Worker({ addresses });
+  worker.bind(Note, (_, note) => void notes.push(note));
+  worker.bind(Buggy, (o) => Saga.run(o, async (saga) => {
+    await Note.call(o, "done");
+    saga.onFailure("the note", () => Note.call(o, "undone"));
+    await o.sleep(1);
+    throw new TypeError("a bug"); // here: bug
+  }));
+  await worker.start();
+  const run = await node.client.start(Buggy, "buggy");
+  const command = async (...args: string[]) => (await promisify(execFile)(binary, [...args, "--address", node.address])).stdout;
+  let why: string;
+  while (!(why = await command("why", "buggy")).includes("a bug")) await sleep(50);
+  assertNamesLine(why, import.meta.filename, "bug");
+  await command("let-fail", "buggy");
+  await assert.rejects(run.result(), { status: "Failed" });
+  assert.deepEqual(notes, ["done", "undone"]);
 });
 
 test("the host's refusal is the reason", async () => {
