@@ -198,3 +198,16 @@ def test_a_queue_and_a_schedule() -> None:
 def test_the_host_refuses_a_wrong_option() -> None:
     with pytest.raises(reprise.HostError, match="soon"):
         Environment([reprise.Activity[None, None]("a", timeout="soon").bind(lambda: None)])
+
+
+def test_an_activity_whose_result_does_not_fit_is_not_repeated() -> None:
+    calls = []
+
+    @reprise.activity("pay")
+    def pay() -> int:
+        calls.append(1)
+        return True
+
+    with Environment([pay]) as env, pytest.raises(reprise.CallError, match="expected int, got bool"):
+        env.execute(pay.job())
+    assert calls == [1]

@@ -215,3 +215,8 @@ def test_a_result_that_does_not_fit_parks() -> None:
     with Shop(code) as shop, pytest.raises(reprise.CallError, match="expected bool, got str"):
         shop.execute(flow)
     assert shop.done == ["charge 1"]
+
+
+def test_the_end_of_a_test_reports_a_parked_run_that_nobody_has_awaited() -> None:
+    with pytest.raises((reprise.HostError, reprise.CallError), match="is not awaited"), Shop(forgotten_sleep) as shop:
+        shop.start(flow)  # this call gets the fault if the run is quick

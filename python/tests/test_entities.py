@@ -82,4 +82,4 @@ def test_only_a_write_must_know_all_fields_of_the_state() -> None:
     question = {"to": 1, "target": {}, "state": {"points": 1, "tier": "gold"}}
     assert json.loads(earn._operate(question, b"0")[8:]) == {"op": "idle", "to": 1}
     failure = json.loads(earn._operate(question, b"1")[8:])["err"]
-    assert failure["bug"] and "'tier' would be lost" in failure["message"]
+    assert failure["unfit"] and "'tier' would be lost" in failure["message"]

@@ -1,4 +1,5 @@
 import asyncio
+import threading
 from datetime import UTC, datetime, timedelta
 from typing import Any, assert_type
 
@@ -253,7 +254,7 @@ def test_queries_and_updates() -> None:
         started = shop.start(flow)
         with pytest.raises(Declined, match="too low"):
             shop.update(started, set_price, 0)
-        with pytest.raises(reprise.CallError, match="expected int, got str"):
+        with pytest.raises(reprise.PayloadError, match="expected int, got str"):
             shop.update(started, reprise.Update[str, int]("set-price"), "7")
         with pytest.raises(reprise.CallError, match="must only read"):
             shop.query(started, bad)
@@ -324,3 +325,69 @@ def test_a_batch() -> None:
             return [report, e.failed]
 
     assert run(code, pages) == [{"done": 3, "failed": 3}, 1]
+
+
+def test_the_other_branches_of_gather_end_with_a_failed_saga() -> None:
+    async def code(o: Orchestration) -> str:
+        async def branch(saga: reprise.Saga) -> None:
+            await saga.call(charge, refund, 1)
+            async with o.scope():
+                await o.sleep(2 * HOUR)
+            await saga.call(charge, refund, 2)
+
+        async def fail() -> None:
+            await o.sleep(HOUR)
+            raise SoldOut(left=0)
+
+        try:
+            async with o.saga() as saga:
+                await asyncio.gather(branch(saga), fail())
+        except SoldOut as e:
+            await o.sleep(5 * HOUR)
+            return f"{e.left} left"
+        return ""
+
+    with Shop(code) as shop:
+        assert shop.execute(flow) == "0 left"
+    assert shop.done == ["charge 1", "refund 1"]
+
+
+def test_an_undo_that_fails_is_part_of_the_error() -> None:
+    async def code(o: Orchestration) -> None:
+        async with o.saga() as saga:
+            await saga.call(charge, ship, 1)
+            raise Declined
+
+    with pytest.raises(reprise.CompensationError) as raised:
+        run(code)
+    assert isinstance(raised.value, Declined)
+
+
+def test_a_task_gets_a_result_that_comes_despite_its_cancellation() -> None:
+    slow, begun = reprise.Activity[None, str]("slow"), threading.Event()
+
+    def stubborn() -> str:
+        begun.set()
+        with pytest.raises(reprise.Canceled):
+            reprise.attempt().sleep(HOUR)
+        return "shipped"
+
+    async def code(o: Orchestration) -> Any:
+        seen = []
+
+        async def work() -> None:
+            seen.append(await slow.call(o))
+            await charge.call(o, 1)
+
+        task = asyncio.create_task(work())
+        await approved.wait(o)
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+        return [seen, task.cancelled()]
+
+    with Shop(code, slow.bind(stubborn)) as shop:
+        started = shop.start(flow)
+        assert begun.wait(60)
+        shop.raise_event(started, approved, True)
+        assert shop.result(started) == [["shipped"], True]
+    assert shop.done == []

@@ -43,7 +43,7 @@ class Attempt:
     def __init__(self, connection: Connection, number: int, info: Header) -> None:
         self._connection, self._to, self._info = connection, number, info
         self.number: int = info.get("number", 0)
-        self.fence: Any = info.get("fence")
+        self.fence: str = info.get("fence", "")  # it sorts in the order of the attempts
         self.instance_id: str = info.get("instanceId", "")
         self.task_hub: str = info.get("taskHub", "")
         self.stopping = False  # the worker has begun a planned stop
@@ -220,11 +220,14 @@ class Attempts:
         header: Header = {"op": "return", "to": a._to}
         try:
             if error is None:
-                frame = pack(header, dump(activity._output, result, f"the result of {activity.name}"))
+                frame = pack(header, activity._output.dump(result))
             else:
-                frame = pack(header | {"err": _failure(a, activity, error)})
+                frame = pack(header | {"err": _failure(a, error)})
         except Exception as e:
-            frame = pack(header | {"err": {"message": describe(e), "stack": stack_of(e), "bug": True}})
+            if error is None:  # the work is done, so it must not run again
+                frame = pack(header | {"err": unfit(Unfit(str(e))), "kind": "result"})
+            else:
+                frame = pack(header | {"err": {"message": describe(e), "stack": stack_of(e), "bug": True}})
         with a._changed:
             a._last_frame, a._on_abort = frame, None
             a._succeeded = error is None
@@ -255,9 +258,9 @@ def _call(activity: "Activity[Any, Any]", body: bytes) -> Any:
     return activity(input)
 
 
-def _failure(a: Attempt, activity: "Activity[Any, Any]", error: BaseException) -> Failure:
+def _failure(a: Attempt, error: BaseException) -> Failure:
     if isinstance(error, _UnfitInput) and isinstance(error.__cause__, Unfit):
-        return unfit(f"the input of {activity.name}", error.__cause__)
+        return unfit(error.__cause__)
     if a.canceled and isinstance(error, Canceled | asyncio.CancelledError):
         return {"message": a._aborted}  # without a code, because that is no answer of the service
     return failure_of(error, a._to)

@@ -22,6 +22,7 @@ class Bindings:
         self.activities: dict[str, Activity[Any, Any]] = {}
         self.orchestrators: dict[tuple[str, str], Orchestrator[Any, Any]] = {}
         self.operations: dict[tuple[str, str], Operation[Any, Any, Any]] = {}
+        self.entities: dict[str, Entity[Any]] = {}
         self._queues: list[Queue] = []
         self._schedules: list[Schedule] = []
         for binding in code:
@@ -35,6 +36,7 @@ class Bindings:
                 _put(self.orchestrators, (binding.name, binding.version), binding)
             case Operation():
                 _put(self.operations, (binding.entity.name, binding.name), binding)
+                self.entities[binding.entity.name] = binding.entity
             case Entity():
                 if not binding._operations:
                     raise TypeError(f"the entity {binding.name} has no operations")

@@ -6,11 +6,11 @@ from collections.abc import Awaitable, Callable, Generator
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack
 
 from ._connection import Header
-from ._errors import Canceled, CompensationError
+from ._errors import STANDS_FOR, Canceled, CompensationError
 from ._fields import RESULT
 from ._futures import Future, Wait, _Durable, ids_of, waiting
 from ._loop import user_line
-from ._options import ActivityOptions
+from ._options import StepOptions
 from ._run import BLOCK, Block, Pending, Run
 from ._shapes import NOTHING
 
@@ -56,9 +56,9 @@ class Scope(_Durable):
         if self._pending:
             run.refuse("a block is entered twice; make a new one")
         run.unawaited.pop(-id(self), None)
-        pending = self._pending = run.ask("block", "the block", kind=self._kind, **self._fields)
+        pending = self._pending = run.ask("block", kind=self._kind, **self._fields)
         # The host enters the block, or ends it at once, as after a cancellation.
-        entered = Pending(run, pending.id, "the block", NOTHING, RESULT)
+        entered = Pending(run, pending.id, NOTHING, RESULT)
         run.functions[pending.id] = lambda fact, body: entered.end()
         refused: asyncio.Future[None] = asyncio.Future(loop=run)
         refused.add_done_callback(lambda _: entered.end())
@@ -91,7 +91,10 @@ class Scope(_Durable):
                 return
         elif interrupted or isinstance(error, asyncio.CancelledError):
             run.cancel_at_next_wait()
-        if ended is None or (error is not None and _adds_nothing(ended.codes, error)):
+        if ended is None:
+            return
+        if error is not None and getattr(error, "_failure", None) is None and _adds_nothing(ended.codes, error):
+            vars(error)[STANDS_FOR] = ended
             return
         raise ended from (error if error is not None and not isinstance(error, asyncio.CancelledError) else None)
 
@@ -118,7 +121,7 @@ class Saga(Scope):
         undo: "Step[In, Any] | Step[Undo[In, Out], Any]",
         input: In,
         /,
-        **options: Unpack[ActivityOptions],
+        **options: Unpack[StepOptions],
     ) -> Wait[Out]:
         """Calls `step`, and notes that `undo` takes it back. That gets the same input, or an Undo."""
         return self.start(step, undo, input, **options)._wait(f"the call of {step.name}")
@@ -129,7 +132,7 @@ class Saga(Scope):
         undo: "Step[In, Any] | Step[Undo[In, Out], Any]",
         input: In,
         /,
-        **options: Unpack[ActivityOptions],
+        **options: Unpack[StepOptions],
     ) -> Future[Out]:
         """Is like `call`, but returns a future."""
         fields = {"saga": self._block.id, "undo": undo._target({}), "withOutput": undo._takes_undo}
@@ -138,7 +141,7 @@ class Saga(Scope):
     def undo(self, step: Future[Any]) -> Wait[None]:
         """Undoes one step now, unless it certainly had no effect."""
         run = self._run
-        return waiting("saga.undo", run.ask("undo", "the undo", saga=self._block.id, of=ids_of(run, [step])))
+        return waiting("saga.undo", run.ask("undo", saga=self._block.id, of=ids_of(run, [step])))
 
     def on_failure(self, what: str, undo: Callable[[], Awaitable[object]]) -> None:
         """Adds an undo that is a function. `what` names the thing that it takes back."""

@@ -11,10 +11,10 @@ from ._connection import Header, pack
 from ._errors import failure_of, is_answer
 from ._fields import INPUT, RESULT, Unfit
 from ._futures import Future, Wait
-from ._loop import bug_of
+from ._loop import bug_of, failed
 from ._options import milliseconds, time_of
 from ._orchestration import Orchestration
-from ._run import BLOCK, unfit
+from ._run import BLOCK, Refused, unfit
 from ._shapes import from_json, to_json
 from ._steps import must_be_name, run_of, tell
 from ._typed import NO_INPUT, Typed, dump, must_be_plain, signature, typed, with_input
@@ -154,11 +154,13 @@ class Operation(Typed, Generic[State, In, Out]):
         try:
             input = self._input.load(body, INPUT)
         except Unfit as e:
-            return pack(idle | {"err": unfit(f"the input of {self.name}", e)})
+            return pack(idle | {"err": unfit(e)})
         try:
             return self._apply(question, input, idle)
+        except Refused as e:
+            return pack(idle | {"err": e.failure, "kind": "state"})
         except BaseException as e:
-            return pack(idle | {"err": failure_of(e) if is_answer(e) else bug_of(e)})
+            return pack(failed(idle, failure_of(e) if is_answer(e) else bug_of(e)))
 
     def _apply(self, question: Header, input: In, idle: Header) -> bytes:
         assert self._function
@@ -169,7 +171,7 @@ class Operation(Typed, Generic[State, In, Out]):
             try:
                 return self.entity._initial() if stored is None else shape.load(stored, INPUT if whole else RESULT)
             except Unfit as e:
-                raise Unfit(f"{what} does not fit its type: {e}") from None
+                raise Refused(unfit(e)) from None
 
         context = EntityContext(question, load(whole=False))
         before = None if stored is None else dump(shape, context.state, what)

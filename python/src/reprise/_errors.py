@@ -12,6 +12,9 @@ from ._values import Record
 
 Failure: TypeAlias = dict[str, Any]
 
+# An exception of the code that has left a block has the block's error in this attribute, for the host's rules.
+STANDS_FOR = "__reprise_error__"
+
 _by_code: dict[str, dict[str, type["Error"]]] = {}
 
 
@@ -156,8 +159,9 @@ def error_of(failure: Failure, run: int = 0) -> Error:
                     raise Unfit(f"the data of the error {code!r} does not fit {cls.__name__}: {e}") from None
             if each == code or not record.fields or each.startswith("reprise."):  # only the first code comes with data
                 classes.append(cls)
-    if failure.get("status"):
-        classes.append(Ended)
+    if status := failure.get("status"):
+        own = {"Canceled": Canceled, "Terminated": Terminated}.get(status)
+        classes += [own, Ended] if own and own not in classes else [Ended]
     error = Exception.__new__(_joined(tuple(classes)), failure.get("message", ""))
     vars(error).update(fields, _failure=failure, _run=run, code=code)
     if stack := failure.get("stack"):
@@ -205,12 +209,12 @@ def is_answer(error: BaseException) -> bool:
 
 def failure_of(error: BaseException, run: int = 0) -> Failure:
     """Returns what the host learns of an error. Raises Unfit if its data cannot be stored."""
-    while isinstance(error, BaseExceptionGroup) and is_answer(error):
+    while isinstance(error, BaseExceptionGroup) and is_answer(error) and STANDS_FOR not in vars(error):
         # The first error of a TaskGroup is the reason. It has canceled the other tasks.
         error = error.exceptions[0]
     failure: Failure = {}
     for link in reversed(list(_chain(error))):
-        outer = _link(link, run)
+        outer = _link(known if (known := vars(link).get(STANDS_FOR)) and known._run == run else link, run)
         failure = outer | {"cause": failure} if failure and "ref" not in outer else outer
     if not is_answer(error):
         failure["stack"] = stack_of(error)

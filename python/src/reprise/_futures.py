@@ -61,7 +61,7 @@ class Future(_Durable, Generic[T_co]):
         return self._pending
 
     def _ask(self, **fields: Any) -> Pending:
-        pending = self._run.ask("await", self._what, self._shape, self._how, of=[self._id], **fields)
+        pending = self._run.ask("await", self._shape, self._how, of=[self._id], **fields)
         run, id = self._run, self._id
         pending.interrupt, pending.step_at = lambda: run.command("cancel", of=[id]), self._step_at
         return pending

@@ -4,11 +4,13 @@ import asyncio
 import collections
 import contextlib
 import contextvars
+import functools
 import gc
 import inspect
 import os
 import sys
 import sysconfig
+import threading
 import time
 import types
 import warnings
@@ -59,11 +61,12 @@ def bug_of(error: BaseException) -> Failure:
         if _is_users(file := trace.tb_frame.f_code.co_filename):
             at = f"{file}:{trace.tb_lineno}"
         trace = trace.tb_next
-    return {"message": _located(at, describe(error)), "stack": stack_of(error), "bug": True, "at": at}
+    return {"message": describe(error), "stack": stack_of(error), "bug": True, "at": at}
 
 
-def _located(at: str, message: str) -> str:
-    return printable(f"{at}: {message}" if at else message)
+def failed(idle: dict[str, Any], failure: Failure) -> dict[str, Any]:
+    """Adds a failure to the header of an `idle`. The line of a bug has its own field there."""
+    return idle | {"err": failure, "at": failure.get("at", "")}
 
 
 def refuse_callback(loop: "Loop", callback: Callable[..., object]) -> None:
@@ -114,6 +117,7 @@ class Loop(asyncio.AbstractEventLoop):
     def __init__(self) -> None:
         self.bug: Failure | None = None  # the first one of this step
         self.dropped = False
+        self.reading_only = False  # a query, a check or a condition runs
         self.tasks: dict[Task, None] = {}  # those that run, and those whose error no code has got
         self._ready: collections.deque[
             tuple[asyncio.Handle, Callable[..., object], tuple[Any, ...], contextvars.Context]
@@ -122,12 +126,15 @@ class Loop(asyncio.AbstractEventLoop):
         self._moved: dict[Task, None] = {}  # the tasks that have run in this step
 
     def note(self, message: str, at: str = "") -> None:
-        at = at or user_line()
-        self.bug = self.bug or {"message": _located(at, message), "bug": True, "at": at}
+        self.bug = self.bug or {"message": printable(message), "bug": True, "at": at or user_line()}
 
     def refuse(self, message: str, at: str = "") -> NoReturn:
         self.note(message, at)
         raise Bug(message)
+
+    def check_may_write(self) -> None:
+        if self.reading_only:
+            self.refuse("a query, a check or a condition must only read")
 
     def blame(self, error: BaseException) -> None:
         self.bug = self.bug or bug_of(error)
@@ -147,10 +154,6 @@ class Loop(asyncio.AbstractEventLoop):
             except BaseException as e:
                 self.blame(e)
         self.note("the code spins without waiting for a step; use o.wait_until")
-
-    @property
-    def busy(self) -> bool:
-        return bool(self._ready)
 
     def inspect_tasks(self) -> None:
         """Looks for mistakes in the tasks that have run, and lets go of those that have ended."""
@@ -207,6 +210,7 @@ class Loop(asyncio.AbstractEventLoop):
         if self.dropped:
             coro.close()
             raise GeneratorExit
+        self.check_may_write()
         context = contextvars.copy_context() if context is None else context
         task = Task(coro if asyncio.iscoroutine(coro) else _awaiting(coro), loop=self, name=name, context=context)
         task.context, task.at, task.parent = context, user_line(), asyncio.current_task(self)  # type: ignore[assignment]
@@ -282,7 +286,8 @@ _BLOCKING |= dict.fromkeys(
 _BLOCKING["sqlite3.connect"] = f"an orchestrator cannot use a database; {_IO}"
 # These read or write in some processes and not in others, and decide nothing.
 _HARMLESS = ("importlib", "_frozen_importlib", "linecache", "logging", "zoneinfo", "coverage", "pdb", "bdb")
-_collecting = _watching = False
+_watching = False
+_collector = 0  # the thread in which the garbage collector runs now
 
 
 def watch() -> None:
@@ -293,25 +298,34 @@ def watch() -> None:
     _watching = True
     sys.addaudithook(_audit)
     gc.callbacks.append(_note_collection)
-    warn, sleep = warnings._warn_unawaited_coroutine, time.sleep  # type: ignore[attr-defined]
+    warn = warnings._warn_unawaited_coroutine  # type: ignore[attr-defined]
 
     def unawaited(coroutine: Any) -> None:
-        loop = None if _collecting else current()  # the collector frees the garbage of all threads
+        collecting = _collector == threading.get_ident()
+        loop = None if collecting else current()  # the collector frees the garbage of all threads
         if loop is None:
-            if not _collecting or not any(isinstance(o, Owned) for o in gc.get_referents(coroutine)):
+            if not collecting or not any(isinstance(o, Owned) for o in gc.get_referents(coroutine)):
                 warn(coroutine)
         elif not loop.dropped:
             code = coroutine.cr_code
             at = user_line() or f"{code.co_filename}:{code.co_firstlineno}"
             loop.note(f"a call of {coroutine.__qualname__} is never awaited; add await", at)
 
-    def audited_sleep(seconds: float, /) -> None:
-        _audit("time.sleep", ())
-        sleep(seconds)
-
     warnings._warn_unawaited_coroutine = unawaited  # type: ignore[attr-defined]
-    if sys.version_info < (3, 13):  # later releases report it themselves
-        time.sleep = audited_sleep  # type: ignore[assignment]
+    if sys.version_info < (3, 13):  # later releases report these themselves
+        _make_audited(time, "sleep", "time.sleep")
+        _make_audited(threading, "_start_new_thread", "_thread.start_new_thread")
+
+
+def _make_audited(module: types.ModuleType, name: str, event: str) -> None:
+    function = getattr(module, name)
+
+    def audited(*args: Any) -> Any:
+        _audit(event, args)
+        return function(*args)
+
+    # Like a builtin, a partial does not become a method when a class has it as an attribute.
+    setattr(module, name, functools.partial(audited))
 
 
 class Owned:
@@ -319,12 +333,12 @@ class Owned:
 
 
 def _note_collection(phase: str, info: object) -> None:
-    global _collecting
-    _collecting = phase == "start"
+    global _collector
+    _collector = threading.get_ident() if phase == "start" else 0
 
 
 def _audit(event: str, args: tuple[Any, ...]) -> None:
-    if event in _BLOCKING and (loop := current()) and not _collecting:
+    if event in _BLOCKING and (loop := current()) and _collector != threading.get_ident():
         frame: types.FrameType | None = sys._getframe(1)
         while frame:
             if str(frame.f_globals.get("__name__")).partition(".")[0] in _HARMLESS:

@@ -52,9 +52,7 @@ class Event(Typed, Generic[T]):
 
     def try_receive(self, o: Orchestration) -> Wait[list[T]]:
         """Gives a list with the oldest stored event, or an empty one. It does not wait for an event."""
-        pending = self._expect(o).ask(
-            "tryEvent", f"the event {self.name}", _Stored(self._data), MESSAGE, name=self.name
-        )
+        pending = self._expect(o).ask("tryEvent", _Stored(self._data), MESSAGE, name=self.name)
         return waiting(f"try_receive of {self.name}", pending)
 
     @overload
@@ -89,7 +87,7 @@ class _Question(Typed, Generic[In, Out]):
             try:
                 input = self._input.load(body, MESSAGE)
             except Unfit as e:
-                raise Refused(unfit(f"the input of {self.name}", e)) from None
+                raise Refused(unfit(e)) from None
             result = call(input)
             if op != "checkUpdate":
                 return dump(self._output, result, f"the result of {self.name}")

@@ -107,6 +107,10 @@ class ChildOptions(_RunOptions, total=False):
     retry: Retry
 
 
+class StepOptions(ActivityOptions, ChildOptions):
+    """For a step that may be an activity or a child."""
+
+
 class StartOptions(_RunOptions, total=False):
     once: bool
     at: datetime

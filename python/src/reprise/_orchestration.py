@@ -127,7 +127,7 @@ class Orchestration(Owned):
         run = self._run
 
         def ask() -> Pending:
-            pending = run.ask("until", "the condition")
+            pending = run.ask("until")
             run.conditions[pending.id] = condition, contextvars.copy_context()
             pending.interrupt = lambda: run.meet(pending.id)
             return pending
@@ -197,7 +197,7 @@ class Orchestration(Owned):
     ) -> Wait[BatchReport]:
         """Runs `each` for all items of a list of any size. `pages` lists them, and `cursor` is its first input."""
         fields = {"list": pages._target({}), "target": each._target(options), "limit": limit, "tolerate": tolerate}
-        pending = self._run.ask("batch", "the report", shape_of(BatchReport), RESULT, pages._dump(cursor), **fields)
+        pending = self._run.ask("batch", shape_of(BatchReport), RESULT, pages._dump(cursor), **fields)
         pending.step_at = user_line()
         return waiting("o.batch", pending)
 
@@ -227,7 +227,7 @@ class Orchestration(Owned):
     def background(self, function: Callable[[], Awaitable[object]]) -> None:
         """Runs a function until the other work of its block has ended. It is then canceled."""
         run, at = self._run, user_line()
-        pending = run.ask("block", "the background work", kind="background")
+        pending = run.ask("block", kind="background")
         enter_later(run, pending.id, function)
 
         def check(_: object) -> None:
@@ -263,10 +263,10 @@ class Orchestration(Owned):
             self._tags[name] = value
 
     def _ask(self, op: str, what: str, hint: Any, **fields: Any) -> Wait[Any]:
-        return waiting(what, self._run.ask(op, what, shape_of(hint), **fields))
+        return waiting(what, self._run.ask(op, shape_of(hint), **fields))
 
     def _ask_about(self, futures: Sequence[Future[Any]], op: str, shape: Shape, **fields: Any) -> Pending:
-        pending = self._run.ask(op, f"a value of o.{op}", shape, **fields)
+        pending = self._run.ask(op, shape, **fields)
 
         def cancel() -> None:
             for future in futures:

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._connection import Header, pack
-from ._errors import Canceled, Error, Failure, error_of, failure_of, is_answer
+from ._errors import Canceled, Error, Failure, error_of, failure_of, is_answer, printable
 from ._fields import RESULT, Reading, Unfit
-from ._loop import ContinueAsNew, Loop, Task, bug_of, current, user_line
+from ._loop import ContinueAsNew, Loop, Task, bug_of, current, failed, user_line
 from ._shapes import NOTHING, Shape
 
 
@@ -30,10 +30,10 @@ BLOCK: contextvars.ContextVar[Block] = contextvars.ContextVar("reprise.block")
 class Pending:
     """A command that waits for its `resume`."""
 
-    __slots__ = ("done", "error", "how", "id", "interrupt", "run", "shape", "step_at", "value", "waiters", "what")
+    __slots__ = ("done", "error", "how", "id", "interrupt", "run", "shape", "step_at", "value", "waiters")
 
-    def __init__(self, run: "Run", id: int, what: str, shape: Shape, how: Reading) -> None:
-        self.run, self.id, self.what, self.shape, self.how = run, id, what, shape, how
+    def __init__(self, run: "Run", id: int, shape: Shape, how: Reading) -> None:
+        self.run, self.id, self.shape, self.how = run, id, shape, how
         self.done = False
         self.value: Any = None
         self.error: Error | None = None
@@ -95,7 +95,6 @@ class Run(Loop):
         self.now = 0
         self.info: Header = {}
         self.has_read_time = False  # in this step
-        self.reading_only = False  # a query or a check runs
         self.waiting = 0  # the tasks that wait for the host
         self.pending: dict[int, Pending] = {}
         self.functions: dict[int, Callable[[Header, bytes], bytes | int | None]] = {}  # for enter, item and handle
@@ -125,7 +124,7 @@ class Run(Loop):
                 else:
                     result = answer or b""
             except Refused as e:
-                idle["err"] = e.failure
+                idle = failed(idle, e.failure)
             self._settle()
         except BaseException as e:
             self.blame(e)
@@ -135,7 +134,7 @@ class Run(Loop):
         bug, self.bug, self.reading_only = self.bug, None, False
         if bug:
             self.unawaited.clear()
-            return pack(idle | {"err": bug, "at": bug["at"]})
+            return pack(failed(idle, bug))
         return b"".join((*out, pack(idle, result)))
 
     def _resume(self, fact: Header, body: bytes) -> None:
@@ -148,7 +147,7 @@ class Run(Loop):
             else:
                 pending.value = pending.shape.load(body, pending.how)
         except Unfit as e:
-            raise Refused(unfit(pending.what, e)) from None
+            raise Refused(unfit(e)) from None
         pending.end()
 
     def _settle(self) -> None:
@@ -210,19 +209,19 @@ class Run(Loop):
 
     def command(self, op: str, body: bytes = b"", /, **fields: Any) -> int:
         self.check_current()
-        if self.reading_only and op not in ("now", "log"):
-            self.refuse("a query, a check or a condition must only read")
+        if op not in ("now", "log"):
+            self.check_may_write()
         self._last += 1
         header = {"op": op, "to": self.number, "id": self._last, "in": BLOCK.get().id, "at": user_line(), **fields}
         self._out.append(pack(header, body))
         return self._last
 
     def ask(
-        self, op: str, what: str, shape: Shape = NOTHING, how: Reading = RESULT, body: bytes = b"", /, **fields: Any
+        self, op: str, shape: Shape = NOTHING, how: Reading = RESULT, body: bytes = b"", /, **fields: Any
     ) -> Pending:
-        """Sends a command that waits. `what` names its value in an error."""
+        """Sends a command that waits."""
         id = self.command(op, body, **fields)
-        pending = self.pending[id] = Pending(self, id, what, shape, how)
+        pending = self.pending[id] = Pending(self, id, shape, how)
         return pending
 
     def cancel_at_next_wait(self) -> None:
@@ -296,8 +295,9 @@ class Refused(Exception):
         self.failure = failure
 
 
-def unfit(what: str, error: Unfit) -> Failure:
-    return {"message": f"{what} does not fit its type: {error}".encode(errors="replace").decode(), "unfit": True}
+def unfit(error: Unfit) -> Failure:
+    """The host adds which value it is."""
+    return {"message": printable(str(error)), "unfit": True}
 
 
 def sole(error: BaseException) -> BaseException:

@@ -9,7 +9,7 @@ from typing import Any
 from ._bindings import Bindings
 from ._connection import Connection, Frame, Header, call_in, pack
 from ._fields import INPUT, MESSAGE, Unfit
-from ._loop import bug_of, watch
+from ._loop import bug_of, failed, watch
 from ._options import Place
 from ._orchestration import Orchestration
 from ._run import Block, Refused, Run, unfit
@@ -40,7 +40,7 @@ class Runs:
             try:
                 answer = self._answer(header, body)
             except BaseException as e:
-                answer = pack({"op": "idle", "to": header.get("to", 0), "err": bug_of(e)})
+                answer = pack(failed({"op": "idle", "to": header.get("to", 0)}, bug_of(e)))
             if answer:
                 self._connection.send(answer)
             del frame, body, answer  # they may be large
@@ -77,7 +77,7 @@ class Runs:
         try:
             input = orchestrator._input.load(body, INPUT)
         except Unfit as e:
-            raise Refused(unfit(f"the input of {orchestrator.name}", e)) from None
+            raise Refused(unfit(e)) from None
 
         def output(value: Any) -> bytes:
             return dump(orchestrator._output, value, f"the result of {orchestrator.name}")
@@ -86,12 +86,13 @@ class Runs:
 
     def _check(self, question: Header, body: bytes) -> bytes:
         kind, name = question["kind"], question["name"]
-        run = self._runs.get(question.get("index", 0))
         try:
-            if run and (shape := run.messages.get((kind, name))):
+            if kind == "state":
+                self._bindings.entities[name]._state.load(body, INPUT)
+            elif (run := self._runs.get(question.get("run", 0))) and (shape := run.messages.get((kind, name))):
                 shape.load(body, MESSAGE)
         except Unfit as e:
-            raise Refused(unfit(f"the {kind} {name}", e)) from None
+            raise Refused(unfit(e)) from None
         return b""
 
     def _place(self, question: Header, body: bytes) -> bytes:

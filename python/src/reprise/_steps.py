@@ -237,7 +237,7 @@ def tell(sender: Any, op: str, what: str, body: bytes, answer: Any = None, **fie
     """Sends a message from an orchestrator, which must await that, or from an operation."""
     if hasattr(sender, "_tell"):
         return sender._tell(op, body, **fields)
-    return waiting(what, run_of(sender).ask(op, what, shape_of(answer), RESULT, body, **fields))
+    return waiting(what, run_of(sender).ask(op, shape_of(answer), RESULT, body, **fields))
 
 
 class _ActivityDecorator(Protocol):

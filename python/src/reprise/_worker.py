@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import os
 import signal
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -127,12 +128,15 @@ def _signals(stop: Callable[[], None]) -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    numbers = signal.SIGTERM, signal.SIGINT
+    numbers, worker = (signal.SIGTERM, signal.SIGINT), os.getpid()
 
-    def handle(*_: object) -> None:
+    def handle(got: int, frame: object) -> None:
         for number in numbers:
             signal.signal(number, signal.SIG_DFL)
-        stop()
+        if os.getpid() == worker:
+            stop()
+        else:  # a forked child, as of multiprocessing, has inherited the handler
+            signal.raise_signal(got)
 
     before = [signal.signal(number, handle) for number in numbers]
     try:

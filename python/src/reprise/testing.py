@@ -21,6 +21,8 @@ from ._worker import Worker
 
 __all__ = ["Environment"]
 
+_STOP_SECONDS = 10  # a fake may hang, or block its loop
+
 
 class Environment(SyncClient):
     """A node in memory that runs the given code, and a client of it. To fake an activity, pass `activity.bind(fake)`.
@@ -54,13 +56,24 @@ class Environment(SyncClient):
         return time_of(from_json(finish(self._ask("now", {}))))
 
     def close(self) -> None:
+        """Stops the node. It raises HostError for a fault that no call has reported, such as a parked run."""
+        self._worker.stop()
+        self._thread.join(_STOP_SECONDS)
+        fault = self._ended.exception() if self._ended.done() else None
         self._connection.close()
-        self._thread.join(5)  # an async activity may block its loop
+        if fault:
+            raise fault
+
+    def __exit__(self, *raised: object) -> None:
+        if raised[0] is None:
+            self.close()
+        else:  # the test has failed already
+            self._connection.close()
 
     def _serve(self) -> None:
         try:
             asyncio.run(self._worker._serve_on(self._connection))
         except BaseException as e:
-            self._ended.set_exception(e)  # once the node runs, the calls raise the same
+            self._ended.set_exception(e)
         finally:
             self._worker.connected.set()
