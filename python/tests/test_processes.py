@@ -155,6 +155,38 @@ def test_preflight_finds_a_changed_step(node: str) -> None:
     asyncio.run(main())
 
 
+def test_an_operator_lets_a_parked_run_fail(node: str) -> None:
+    refunded: list[int] = []
+
+    @reprise.orchestrator("buggy")
+    async def buggy(o: Orchestration) -> None:
+        async with o.saga() as saga:
+            saga.on_failure("the gift", lambda: refund.call(o, 1))
+            await o.sleep("1ms")
+            raise KeyError("a typo")
+
+    worker = reprise.Worker([buggy, refund.bind(refunded.append)], addresses=[node])
+    thread = threading.Thread(target=worker.run)
+    thread.start()
+    try:
+        worker.connected.wait()
+        with reprise.SyncClient(addresses=[node]) as client:
+            run = client.start(buggy)
+            eventually(
+                lambda: (
+                    "test_processes.py" in str(why := client.do("Why", {"instanceId": run.id})) and "a typo" in str(why)
+                )
+            )
+            assert refunded == []
+            client.do("LetFail", {"instanceId": run.id})
+            with pytest.raises(reprise.Ended, match="a typo"):
+                client.result(run)
+        assert refunded == [1]
+    finally:
+        worker.stop()
+        thread.join()
+
+
 def test_a_host_that_is_missing_or_of_another_release(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     with pytest.raises(reprise.HostError, match="adresses"):
         reprise.SyncClient(adresses=[])  # type: ignore[call-arg]

@@ -124,6 +124,8 @@ class Run(Loop):
                 else:
                     result = answer or b""
             except Refused as e:
+                if e.failure.get("bug"):
+                    self.bug = self.bug or e.failure
                 idle = failed(idle, e.failure)
             self._settle()
         except BaseException as e:
@@ -134,8 +136,16 @@ class Run(Loop):
         bug, self.bug, self.reading_only = self.bug, None, False
         if bug:
             self.unawaited.clear()
+            if fact["op"] != "handle":
+                self._give_up()
             return pack(failed(idle, bug))
         return b"".join((*out, pack(idle, result)))
+
+    def _give_up(self) -> None:
+        """Halts the code after a bug. If an operator lets the run fail, only the undos of its sagas follow."""
+        self._ended = True
+        for left in (self._ready, self._ending, self.conditions):
+            left.clear()
 
     def _resume(self, fact: Header, body: bytes) -> None:
         pending = self.pending.pop(fact["id"])
