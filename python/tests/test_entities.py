@@ -21,6 +21,11 @@ def add(e: EntityContext[int], cents: int) -> int:
     return e.state
 
 
+@account.operation("take")
+def take(e: EntityContext[int], cents: int) -> None:
+    e.state -= cents
+
+
 @account.operation("close")
 def close(e: EntityContext[int]) -> None:
     add.signal(e, bob, e.state, at=e.now() + HOUR)
@@ -61,6 +66,18 @@ def test_a_critical_section_with_a_saga() -> None:
         with pytest.raises(Declined):
             shop.execute(flow)
         assert shop.call(alice, add, 0) == 10
+
+
+def test_an_operation_is_a_step_of_a_saga() -> None:
+    async def code(o: Orchestration) -> None:
+        async with o.saga() as saga:
+            assert assert_type(await saga.call(add.on(alice), take.on(alice), 4), int) == 4
+            await saga.call(add.on(bob), take.on(bob), -1)
+
+    with Shop(code, account) as shop:
+        with pytest.raises(Declined):
+            shop.execute(flow)
+        assert (shop.call(alice, add, 0), shop.call(bob, add, 0)) == (0, 0)
 
 
 def test_a_bug_parks_the_entity() -> None:

@@ -2,7 +2,7 @@
 
 import copy
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Generic, Protocol, Self, TypeVar, overload
@@ -12,11 +12,11 @@ from ._errors import failure_of, is_answer
 from ._fields import INPUT, RESULT, Unfit
 from ._futures import Future, Wait
 from ._loop import bug_of, failed
-from ._options import milliseconds, time_of
+from ._options import milliseconds, time_of, wire
 from ._orchestration import Orchestration
 from ._run import BLOCK, Refused, unfit
 from ._shapes import from_json, to_json
-from ._steps import must_be_name, run_of, tell
+from ._steps import Step, must_be_name, run_of, tell
 from ._typed import NO_INPUT, Typed, dump, must_be_plain, signature, typed, with_input
 
 State = TypeVar("State")
@@ -97,6 +97,19 @@ class EntityRef(Generic[State]):
         return {"entity": self.entity.name, "key": self.key}
 
 
+class _OnEntity(Step[In, Out]):
+    def __init__(self, operation: "Operation[Any, In, Out]", target: Header) -> None:
+        self._hints, self._address = operation._hints[1:], target
+        super().__init__(operation.name, None, None)
+
+    def _target(self, options: Mapping[str, Any]) -> Header:
+        return self._address | {"options": wire(options)}
+
+    def _start(self, run: Any, input: In, options: Mapping[str, Any], **fields: Any) -> Future[Out]:
+        run.check_current()
+        return super()._start(run, input, options, section=BLOCK.get().section, **fields)
+
+
 class Operation(Typed, Generic[State, In, Out]):
     """An operation. `Operation[int, int, int](account, "deposit")` describes one without its function."""
 
@@ -122,6 +135,10 @@ class Operation(Typed, Generic[State, In, Out]):
         run.check_current()
         id = run.command("start", self._dump(input), target=self._target(entity), section=BLOCK.get().section)
         return Future(run, id, f"the result of {self.name}", self._output, is_step=True)
+
+    def on(self, entity: EntityRef[State]) -> "Step[In, Out]":
+        """Returns the operation on one entity as a step or an undo for a saga."""
+        return _OnEntity(self, self._target(entity))
 
     @overload
     def signal(
