@@ -71,9 +71,12 @@ export const BatchError = defineError("reprise.batch");
 /** An activity throws it if another program will complete the call, with `attempt.token()`. */
 export const ResultPending = defineError("reprise.pending");
 
+/** An activity throws it, with the real error as its cause, if it cannot tell whether it has had its effect. */
+export const OutcomeUnknown = defineError("reprise.outcome_unknown");
+
 /** Reports whether a failed step may have had its effect. */
 export function isOutcomeUnknown(error: unknown): boolean {
-  return codesOf(error).includes("reprise.outcome_unknown");
+  return codesOf(error).includes(OutcomeUnknown.code);
 }
 
 /** A call of the client has failed. Its code is one of the codes of calls, such as "not-found". */

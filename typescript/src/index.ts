@@ -6,8 +6,8 @@ export type { CallOptions, InstanceStatus, MessageOptions, ReadOptions, Run, Sta
 export { Entity } from "./entities.ts";
 export type { EntityContext, EntityRef, Sender } from "./entities.ts";
 export {
-  BatchError, CompensationError, defineError, isOutcomeUnknown, RepriseDoNotRetry, RepriseError, RepriseHoldLimiter, RepriseRetryAfter,
-  RequestError, ResultPending, RunCanceled, RunFailed, TimedOut,
+  BatchError, CompensationError, defineError, isOutcomeUnknown, OutcomeUnknown, RepriseDoNotRetry, RepriseError, RepriseHoldLimiter,
+  RepriseRetryAfter, RequestError, ResultPending, RunCanceled, RunFailed, TimedOut,
 } from "./errors.ts";
 export type { CodedError, ErrorClass } from "./errors.ts";
 export type { Future } from "./future.ts";
