@@ -23,8 +23,12 @@ type bindings struct {
 }
 
 // bind returns a registry whose functions call the guest, or all that is wrong with the bindings.
-func (s *session) bind(b bindings) (*reprise.Registry, error) {
-	r := reprise.NewRegistry(reprise.WithCodec(s.codec), reprise.WithLogger(s.log))
+func (s *session) bind(b bindings, grace *span) (*reprise.Registry, error) {
+	opts := []reprise.RegistryOption{reprise.WithCodec(s.codec), reprise.WithLogger(s.log)}
+	if grace != nil {
+		opts = append(opts, reprise.WithGrace(grace.get()))
+	}
+	r := reprise.NewRegistry(opts...)
 	var errs []error
 	note := func(kind, name string, err error) {
 		if err != nil {

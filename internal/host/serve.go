@@ -31,6 +31,7 @@ type workerSpec struct {
 	Labels        map[string]string `json:"labels"`
 	Activities    int               `json:"activities"`
 	StopGrace     *span             `json:"stopGrace"`
+	Grace         *span             `json:"grace"`
 	Preflight     bool              `json:"preflight"`
 	HealthAddress string            `json:"healthAddress"`
 	Bindings      bindings          `json:"bindings"`
@@ -82,7 +83,7 @@ func (s *session) readWorker(r *request) (spec workerSpec, registry *reprise.Reg
 	if err = decodeStrictly(r.body, &spec); err != nil {
 		return spec, nil, invalid(fmt.Errorf("read the options of the worker: %w", err))
 	}
-	if registry, err = s.bind(spec.Bindings); err != nil {
+	if registry, err = s.bind(spec.Bindings, spec.Grace); err != nil {
 		return spec, nil, invalid(err)
 	}
 	return spec, registry, nil

@@ -274,6 +274,7 @@ func TestMistakesAreNamed(t *testing.T) {
 	for _, c := range []struct{ name, params, body, want string }{
 		{"serve", "", `{"bindings": {}}`, "no code"},
 		{"serve", "", `{"stopgrace": 1}`, `"stopgrace" is unknown`},
+		{"serve", "", `{"grace": 0}`, "grace of 0s"},
 		{"serve", "", `{"bindings": {"activities": [{"name": "a"}, {"name": "a"}]}}`, "bound already"},
 		{"serve", "", `{"bindings": {"activities": [{"name": "a", "options": {"timeout": 0}}]}}`, "must be above 0"},
 		{"serve", "", `{"healthAddress": "127.0.0.1", "bindings": ` + workBinding + `}`, "health address"},

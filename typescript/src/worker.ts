@@ -14,6 +14,8 @@ export interface WorkerOptions extends ConnectionOptions {
   activities?: number;
   /** How long a planned stop waits for running activities. */
   stopGrace?: Duration;
+  /** How long a run waits for an activity that was canceled, has timed out or was lost. */
+  grace?: Duration;
   /** Whether the worker replays open runs before it takes work. */
   preflight?: boolean;
   /** The address of its health checks and metrics. */
@@ -50,10 +52,10 @@ export class Worker extends Registry implements AsyncDisposable {
   /** A method has thrown the worker's failure. */
   #reported = false;
 
-  constructor({ name, program, labels, activities, stopGrace, preflight, healthAddress, ...settings }: WorkerOptions = {}) {
+  constructor({ name, program, labels, activities, stopGrace, grace, preflight, healthAddress, ...settings }: WorkerOptions = {}) {
     super();
     this.#settings = settings;
-    this.#options = { name, program, labels, activities, stopGrace, preflight, healthAddress };
+    this.#options = { name, program, labels, activities, stopGrace, grace, preflight, healthAddress };
   }
 
   /** Works until a planned stop has ended. It rejects if the host refuses the code, or dies. */

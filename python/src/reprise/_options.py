@@ -132,7 +132,7 @@ class Settings(TypedDict, total=False):
 
 
 _DURATIONS = {"timeout", "heartbeat_timeout", "schedule_to_start", "schedule_to_close"}
-_DURATIONS |= {"first", "max_interval", "total", "per", "every", "stop_grace"}
+_DURATIONS |= {"first", "max_interval", "total", "per", "every", "stop_grace", "grace"}
 
 
 def wire(options: Mapping[str, Any]) -> dict[str, Any]:

@@ -34,6 +34,7 @@ class Worker:
         labels: Mapping[str, str] | None = None,
         activities: int | None = None,
         stop_grace: Duration | None = None,
+        grace: Duration | None = None,
         preflight: bool = False,
         health_address: str | None = None,
         **settings: Unpack[Settings],
@@ -41,7 +42,7 @@ class Worker:
         self._bindings = Bindings(code)
         self._settings: Mapping[str, Any] = settings
         self._spec = wire({"name": name, "labels": labels, "activities": activities, "stop_grace": stop_grace})
-        self._spec |= wire({"preflight": preflight, "health_address": health_address})
+        self._spec |= wire({"grace": grace, "preflight": preflight, "health_address": health_address})
         self._spec |= {"program": program or self._bindings.program(), "bindings": self._bindings.describe()}
         self._stopped = False
         self._stop: Callable[[], None] = lambda: None
