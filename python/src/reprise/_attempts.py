@@ -49,7 +49,7 @@ class Attempt:
         self.stopping = False  # the worker has begun a planned stop
         self._used: set[str] = set()
         self._changed = threading.Condition()  # guards the fields below
-        self._aborted: str | None = None  # the reason
+        self._aborted: Failure | None = None  # the reason
         self._on_abort: Callable[[], None] | None = None
         self._writes: dict[int, int] = {}  # the sizes of those that the host has not confirmed
         self._unconfirmed_bytes = self._last_write = 0
@@ -89,7 +89,7 @@ class Attempt:
     def check(self) -> None:
         """Raises Canceled if the attempt is not needed any more."""
         if self._aborted is not None:
-            raise Canceled(self._aborted)
+            raise Canceled(self._aborted["message"])
 
     def sleep(self, wait: timedelta) -> None:
         """Blocks a plain activity like time.sleep, but raises Canceled as soon as it is canceled."""
@@ -142,7 +142,7 @@ class Attempt:
                 self._unconfirmed_bytes -= self._writes.pop(header["id"])
                 self._refused = self._refused or header.get("err")
             elif header["op"] == "abort" and self._aborted is None:
-                self._aborted = header.get("err", {}).get("message", "the attempt is not needed any more")
+                self._aborted = {"message": "the attempt is not needed any more"} | header.get("err", {})
                 if self._on_abort:
                     self._on_abort()
             self._changed.notify_all()
@@ -261,8 +261,9 @@ def _call(activity: "Activity[Any, Any]", body: bytes) -> Any:
 def _failure(a: Attempt, error: BaseException) -> Failure:
     if isinstance(error, _UnfitInput) and isinstance(error.__cause__, Unfit):
         return unfit(error.__cause__)
-    if a.canceled and isinstance(error, Canceled | asyncio.CancelledError):
-        return {"message": a._aborted}  # without a code, because that is no answer of the service
+    if a._aborted and isinstance(error, Canceled | asyncio.CancelledError):
+        # The host has the cause. A code from here would count as an answer of the service.
+        return {"message": a._aborted["message"], "ref": a._aborted.get("ref", 0)}
     return failure_of(error, a._to)
 
 
