@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -134,13 +135,17 @@ func dataDir(b *testing.B) string {
 
 // startCluster starts a cluster and waits until its leaders are spread.
 func startCluster(b *testing.B, tune ...func(*testcluster.Config)) (*testcluster.Cluster, *client.Client) {
+	var guestWorker *exec.Cmd
+	if *guestFlag != "" {
+		guestWorker = guestCommand(b)
+	}
 	ctx, cancel := context.WithTimeout(b.Context(), 2*time.Minute)
 	defer cancel()
 	config := testcluster.Config{Dir: dataDir(b), Nodes: *nodesFlag, Partitions: *partitionsFlag, Role: roleNode}
 	for _, change := range tune {
 		change(&config)
 	}
-	if *goWorkersFlag > 0 {
+	if *goWorkersFlag > 0 || guestWorker != nil {
 		if config.Role != roleNode {
 			b.Skip("needs code in the nodes, which have none with -goworkers")
 		}
@@ -161,6 +166,9 @@ func startCluster(b *testing.B, tune ...func(*testcluster.Config)) (*testcluster
 	b.Cleanup(func() { api.Close() })
 	if *goWorkersFlag > 0 {
 		startGoWorkers(ctx, b, c, api)
+	}
+	if guestWorker != nil {
+		startGuest(ctx, b, guestWorker, c, api)
 	}
 	return c, api
 }

@@ -83,13 +83,13 @@ func startGoWorkers(ctx context.Context, b *testing.B, c *testcluster.Cluster, a
 	}
 }
 
-// readAll is [read], but counts the processor time of the Go workers with that of the client.
+// readAll is [read], but counts the processor time of the workers with that of the client.
 func readAll(ctx context.Context, c *testcluster.Cluster) (*reading, error) {
 	r, err := read(ctx, c)
-	if err != nil || goWorkers == nil || !r.known {
+	if err != nil || !r.known {
 		return r, err
 	}
-	u, err := goWorkers.Usage()
-	r.own.CPU += u.CPU
+	r.workersCPU, err = workersCPU()
+	r.own.CPU += r.workersCPU
 	return r, err
 }

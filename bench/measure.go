@@ -16,6 +16,8 @@ type reading struct {
 	own   testcluster.Usage // of this process, the client
 	known bool              // whether this system knows the usage
 	stats cluster.Stats     // of all nodes
+
+	workersCPU time.Duration // the part of own that workers in other processes have used
 }
 
 // read returns the current totals. It ignores nodes that do not answer.
@@ -97,6 +99,9 @@ func (r result) metrics(limit *limits) []metric {
 			metric{"rss-MB", float64(r.after.usage.PeakRSSBytes) / 1e6},
 			metric{"KB-written/orch", float64(r.after.usage.WrittenBytes-r.before.usage.WrittenBytes) / 1e3 / n},
 		)
+		if cpu := r.after.workersCPU - r.before.workersCPU; cpu > 0 {
+			all = append(all, metric{"worker-cpu-s/1000", cpu.Seconds() * 1000 / n})
+		}
 	}
 	turns := r.after.stats.Work.Turns - r.before.stats.Work.Turns
 	entries := r.after.stats.Work.Entries - r.before.stats.Work.Entries

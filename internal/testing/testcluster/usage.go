@@ -28,6 +28,18 @@ func (n *Node) Usage() (Usage, error) {
 // OwnUsage returns the resource usage of this process.
 func OwnUsage() (Usage, error) { return usageOf(os.Getpid()) }
 
+// FamilyCPU returns the processor time of a process and of its children that run now.
+func FamilyCPU(pid int) (cpu time.Duration, _ error) {
+	for _, member := range append(childrenOf(pid), pid) {
+		u, err := usageOf(member)
+		if err != nil {
+			return 0, err
+		}
+		cpu += u.CPU
+	}
+	return cpu, nil
+}
+
 // ResetOwnPeak is [Node.ResetPeak] for this process.
 func ResetOwnPeak() error { return resetPeak(os.Getpid()) }
 

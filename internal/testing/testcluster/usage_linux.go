@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -46,6 +47,18 @@ func usageOf(pid int) (Usage, error) {
 	u.PeakRSSBytes = kib << 10
 	u.WrittenBytes, err = numberIn(dir+"io", "write_bytes:")
 	return u, err
+}
+
+func childrenOf(parent int) (children []int) {
+	all, _ := filepath.Glob("/proc/[0-9]*/status") // the pattern is valid
+	for _, file := range all {
+		// A process that cannot be read has ended, or is not ours.
+		if its, err := numberIn(file, "PPid:"); err == nil && its == int64(parent) {
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+			children = append(children, pid)
+		}
+	}
+	return children
 }
 
 // numberIn returns the number after a label at the beginning of a line.
