@@ -159,6 +159,7 @@ class Attempts:
         self._open: dict[int, Attempt] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._threads = _Threads()
+        self._returns: list[bytes] = []  # of async activities; only the event loop uses it
 
     def take(self, header: Header, body: bytes) -> bool:
         """Handles the frame if it is one of an attempt."""
@@ -242,8 +243,16 @@ class Attempts:
             self._connection.send(
                 pack({"op": "return", "to": a._to, "err": failure_of(error_of(a._refused, a._to), a._to)})
             )
-        else:
+        elif asyncio._get_running_loop() is not self._loop:
             self._connection.send(a._last_frame)
+        else:  # the attempts that end in one round of the loop share one write
+            if not self._returns:
+                self._loop.call_soon(self._send_returns)
+            self._returns.append(a._last_frame)
+
+    def _send_returns(self) -> None:
+        frames, self._returns = self._returns, []
+        self._connection.send(b"".join(frames))
 
 
 class _UnfitInput(Exception):

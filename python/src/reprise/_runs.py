@@ -17,6 +17,7 @@ from ._typed import dump
 from ._values import shape_of
 
 _PONG = pack({"op": "pong"})
+_WRITE_BYTES = 8 << 10  # about 25 steps, so the host soon has work again
 
 
 class Runs:
@@ -35,15 +36,17 @@ class Runs:
         self._inbox.put(None)
 
     def _serve(self) -> None:
+        answers = b""  # those to facts that have piled up share one write
         while frame := self._inbox.get():
             header, body = frame
             try:
-                answer = self._answer(header, body)
+                answers += self._answer(header, body)
             except BaseException as e:
-                answer = pack(failed({"op": "idle", "to": header.get("to", 0)}, bug_of(e)))
-            if answer:
-                self._connection.send(answer)
-            del frame, body, answer  # they may be large
+                answers += pack(failed({"op": "idle", "to": header.get("to", 0)}, bug_of(e)))
+            if answers and (self._inbox.empty() or len(answers) >= _WRITE_BYTES):
+                self._connection.send(answers)
+                answers = b""
+            del frame, body  # they may be large
         while self._runs:
             self._runs.popitem()[1].drop()
 
