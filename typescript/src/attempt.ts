@@ -179,6 +179,6 @@ export class Attempt {
     this.#sendHeartbeat();
     this.#returned = true;
     for (const write of this.#writes.values()) write.resolve(undefined); // the items of a failed attempt are retracted anyway
-    this.#host.send({ op: "return", to: this.conversation, err, kind }, body);
+    this.#host.sendSoon({ op: "return", to: this.conversation, err, kind }, body);
   }
 }

@@ -103,8 +103,20 @@ export class Host {
     this.write(encodeFrame(header, body));
   }
 
+  /** Is `send`, but the frame shares its system call with the next write, or with others of this turn of the event loop. */
+  sendSoon(header: Header, body?: Body): void {
+    if (this.gone.aborted) return;
+    if (this.#input.writableCorked === 0) {
+      this.#input.cork();
+      setImmediate(() => this.#input.uncork());
+    }
+    this.#input.write(encodeFrame(header, body));
+  }
+
   write(frames: Buffer): void {
-    if (!this.gone.aborted) this.#input.write(frames);
+    if (this.gone.aborted) return;
+    this.#input.write(frames);
+    this.#input.uncork();
   }
 
   /** Sends a request, and returns its number and the body of its reply. */
