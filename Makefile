@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long test-all nightly hunt proofs deployment race exact sim flips quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal big-batch armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
+.PHONY: help check fmt test test-long test-all nightly hunt proofs deployment race exact sim flips quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript languages bench bench-short failover long-history eternal big-batch armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -84,6 +84,11 @@ life: ## take one cluster through an upgrade, growth, faults and more partitions
 javascript: ## test with the JavaScript SDK, and kill its workers and nodes for ten minutes (needs npm)
 	scripts/javascript.sh
 	$(GO) test -count=1 -v -timeout 60m -tags=long ./e2e/javascript -slow -storm=10m
+
+languages: ## check and test the packages for TypeScript and Python (needs npm, and Python with pytest, Pydantic, mypy and ruff)
+	scripts/javascript.sh
+	bash .ci/run typescript python-lint
+	REPRISE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -tags=long $(value ARGS) ./e2e/languages
 
 bench: ## measure all workloads on three node processes; about 5 minutes
 	$(BENCH) -bench . $(ON)

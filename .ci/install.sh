@@ -18,8 +18,15 @@ browser() {
   [ -z "${CI:-}" ] || command -v chromium || command -v google-chrome || from_debian chromium fonts-dejavu-core
 }
 
-# The tests with the JavaScript SDK and with Azurite need these and Node.js. Outside of CI they may be skipped, too.
+# The tests of the TypeScript package, with the JavaScript SDK and with Azurite need these and Node.js. Outside of CI they may be skipped, too.
 javascript() { [ -z "${CI:-}" ] || scripts/javascript.sh; }
+
+# The Python package is checked and tested with the oldest Python that it supports. Python is not self-contained, so its
+# environment stays until the run ends. Outside of CI, the programs on the PATH are used, or their checks are skipped.
+python() {
+  [ -n "${CI:-}" ] || return 0
+  conda_environment "$work/python" python=3.11 pip pytest=9 pydantic=2 mypy=2.3 ruff=0.16 && share PATH "$work/python/bin:$PATH"
+}
 
 # A test runs the documented alerts with promtool. Outside of CI it may be skipped. Installing Debian's package would
 # start a server, so only this program is taken from it.
@@ -46,10 +53,15 @@ seaweedfs() { [ -z "${CI:-}" ] || from_conda weed seaweedfs; }
 from_conda() (
   read -ra programs <<<"$1" && shift
   type -P "${programs[@]}" && exit
-  if ! command -v micromamba >/dev/null; then
-    printf 'This section needs %s. Install that, or micromamba, with which this script installs it.\n' "${programs[*]}"
-    exit 1
-  fi
   dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT &&
-    micromamba create -y -q -p "$dir/env" --override-channels -c conda-forge "$@" && cd "$dir/env/bin" && install "${programs[@]}" /usr/local/bin
+    conda_environment "$dir/env" "$@" && cd "$dir/env/bin" && install "${programs[@]}" /usr/local/bin
 )
+
+# conda_environment DIRECTORY PACKAGE… installs packages from conda-forge in a new directory.
+conda_environment() {
+  if ! command -v micromamba >/dev/null; then
+    printf 'This section needs micromamba, to install %s.\n' "${*:2}"
+    return 1
+  fi
+  micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}"
+}

@@ -23,9 +23,9 @@ jobs:
       matrix:
         include:
           - name: static
-            sections: modules javascript format workflow typescript vet lint analyzer
+            sections: modules javascript python format workflow typescript python-lint vet lint analyzer
           - name: tests
-            sections: browser alerts javascript postgres demo test test-long
+            sections: browser alerts javascript python postgres demo test test-long
           - name: race
             sections: race
     steps:
@@ -55,7 +55,7 @@ jobs:
       matrix:
         include:
           - name: all tests
-            sections: browser alerts javascript postgres seaweedfs deployment tools test-all
+            sections: browser alerts javascript python postgres seaweedfs deployment tools test-all
           - name: race on whole nodes
             sections: race-nodes
     steps:
