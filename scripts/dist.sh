@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds the archives, packages and container images of the working tree; docs/start/install.md describes them.
-# It needs Go, git, tar and, for Windows, zip.
+# It needs Go, git and tar, for Windows also zip, and for the npm packages Node.js 26.
 #
 #   TARGETS    systems to build for, such as "linux/amd64 darwin/arm64"; default: all
 #   PACKAGES   kinds of packages; default: "deb rpm image npm wheel"; empty: none. The first three are for Linux.
@@ -96,9 +96,22 @@ package() {
     go run -modfile=tools/go.mod github.com/goreleaser/nfpm/v2/cmd/nfpm package --config packaging/nfpm.yaml --target "$work/out/$3.$1" >/dev/null
 }
 
-# bundle KIND makes the npm packages or the wheels of all targets.
+# compile_typescript builds a copy of the package in $work/typescript, so that no old output gets into it.
+compile_typescript() (
+  mkdir "$work/typescript"
+  cp -R typescript/src typescript/*.json typescript/*.md "$work/typescript"
+  if [ -d typescript/node_modules ]; then
+    ln -s "$PWD/typescript/node_modules" "$work/typescript"
+  else
+    npm --prefix "$work/typescript" ci --engine-strict --ignore-scripts --no-audit --no-fund --loglevel=error
+  fi
+  cd "$work/typescript" && npm run --silent build
+) >&2
+
+# bundle KIND makes the npm packages or the wheels: those of all targets, and that for TypeScript or Python.
 bundle() {
-  set -- -kind "$1" -version "$version" -time "$committed" -o "$work/out"
+  if [ "$1" = npm ]; then sdk=$work/typescript; else sdk=$PWD/python; fi
+  set -- -kind "$1" -sdk "$sdk" -version "$version" -time "$committed" -o "$work/out"
   for target in $targets; do
     set -- "$@" "$target=$work/$(name_of "$target")"
   done
@@ -127,6 +140,12 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 mkdir "$work/out" "$work/completions"
+case $bundles in
+  *npm*)
+    command -v npm >/dev/null || fail "the package for TypeScript needs Node.js 26 and npm; install them, or set PACKAGES without npm"
+    compile_typescript
+    ;;
+esac
 
 # The program for this machine knows the release and the completions.
 host=$(go env GOHOSTOS)/$(go env GOHOSTARCH)

@@ -138,6 +138,13 @@ func standIns(t *testing.T) []string {
 
 // checkWheel checks what pip does not: that RECORD and the metadata agree with the files and their names.
 func checkWheel(t *testing.T, wheel, version string) {
+	metadata, about := checkRecord(t, wheel, "reprise_cli-"+version)
+	contains(t, "METADATA", metadata, "\nVersion: "+version+"\n", "\nLicense-File: licenses/NOTICE\n")
+	contains(t, "WHEEL", about, "\nTag: py3-none-win_amd64\n")
+}
+
+// checkRecord returns the files METADATA and WHEEL. base is the name with the version.
+func checkRecord(t *testing.T, wheel, base string) (metadata, about string) {
 	archive, err := zip.OpenReader(wheel)
 	if err != nil {
 		t.Fatal(err)
@@ -150,7 +157,7 @@ func checkWheel(t *testing.T, wheel, version string) {
 		}
 		return string(data)
 	}
-	info := "reprise_cli-" + version + ".dist-info/"
+	info := base + ".dist-info/"
 	want := []string{info + "RECORD,,"}
 	for _, f := range archive.File {
 		if f.Name != info+"RECORD" {
@@ -161,8 +168,7 @@ func checkWheel(t *testing.T, wheel, version string) {
 	if got := strings.Fields(text(info + "RECORD")); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
 		t.Errorf("RECORD has %q, want %q", got, want)
 	}
-	contains(t, "METADATA", text(info+"METADATA"), "\nVersion: "+version+"\n", "\nLicense-File: licenses/NOTICE\n")
-	contains(t, "WHEEL", text(info+"WHEEL"), "\nTag: py3-none-win_amd64\n")
+	return text(info + "METADATA"), text(info + "WHEEL")
 }
 
 func checkLauncher(t *testing.T, dist string) {

@@ -27,9 +27,9 @@ import (
 func TestDist(t *testing.T) {
 	dose.ProofOnly(t, "builds the archive, the packages and the image")
 	dist := t.TempDir()
-	developer(checkout, "TARGETS=linux/"+runtime.GOARCH, "PACKAGES=deb rpm image npm wheel", "DIST="+dist).run(t, "scripts/dist.sh")
+	developer(checkout, "TARGETS=linux/"+runtime.GOARCH, "PACKAGES=deb rpm image", "DIST="+dist).run(t, "scripts/dist.sh")
 	contains(t, "the list of checksums", developer(dist).run(t, "sha256sum", "--check", only(t, dist, "*_checksums.txt")),
-		".tar.gz: OK", ".deb: OK", ".rpm: OK", ".image.tar: OK", ".cdx.json: OK", ".tgz: OK", ".whl: OK")
+		".tar.gz: OK", ".deb: OK", ".rpm: OK", ".image.tar: OK", ".cdx.json: OK")
 
 	empty := t.TempDir()
 	developer(empty).run(t, "tar", "-xzf", only(t, dist, "*.tar.gz"))
@@ -52,8 +52,6 @@ func TestDist(t *testing.T) {
 	t.Run("demo", func(t *testing.T) { runDemo(t, reprise) })
 	t.Run("cluster", func(t *testing.T) { runCluster(t, reprise) })
 	t.Run("deb", func(t *testing.T) { runPackage(t, only(t, dist, "*.deb")) })
-	t.Run("npm", func(t *testing.T) { runNPM(t, dist) })
-	t.Run("wheel", func(t *testing.T) { runWheel(t, only(t, dist, "*.whl")) })
 	t.Run("image", func(t *testing.T) { checkImage(t, only(t, dist, "*.image.tar")) })
 	t.Run("compose", func(t *testing.T) { checkCompose(t, only(t, dist, "*.image.tar"), reprise) })
 }

@@ -36,6 +36,7 @@ type release struct {
 	version string
 	created time.Time // of all files
 	out     string
+	sdk     string // the directory of the package for TypeScript or Python; empty: none
 	builds  []build
 }
 
@@ -58,6 +59,7 @@ func main() {
 	flag.StringVar(&r.version, "version", "", "semantic `version` of the program")
 	created := flag.Int64("time", 0, "time of the commit, in Unix `seconds`")
 	flag.StringVar(&r.out, "o", "", "`directory` to write to")
+	flag.StringVar(&r.sdk, "sdk", "", "`directory` of the package for TypeScript, built, or of that for Python")
 	flag.Parse()
 	write := map[string]func(release) error{"npm": writeNPM, "wheel": writeWheels}[*kind]
 	if write == nil || r.version == "" || *created == 0 || r.out == "" || flag.NArg() == 0 {

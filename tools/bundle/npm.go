@@ -42,7 +42,12 @@ func writeNPM(r release) error {
 			return err
 		}
 	}
-	own, err := readFiles(os.DirFS(r.builds[0].dir), "LICENSE")
+	if r.sdk != "" {
+		if err := r.writeTypeScript(); err != nil {
+			return err
+		}
+	}
+	own, err := r.ownLicense()
 	if err != nil {
 		return err
 	}
@@ -54,7 +59,10 @@ func writeNPM(r release) error {
 
 // writeTarball writes a package under the file name that "npm pack" would choose.
 func (r release) writeTarball(name string, manifest map[string]any, files []file) error {
-	manifest["name"], manifest["version"], manifest["description"], manifest["license"] = name, r.version, summary, license
+	manifest["name"], manifest["version"], manifest["license"] = name, r.version, license
+	if manifest["description"] == nil {
+		manifest["description"] = summary
+	}
 	text, err := json.MarshalIndent(manifest, "", "  ")
 	if err != nil {
 		return err

@@ -18,6 +18,8 @@ import (
 	"strings"
 )
 
+const wheelName = "reprise-cli"
+
 // writeWheels writes a wheel for each system. The program is its only script, so pip puts it on the PATH, and no Python
 // runs when it is called.
 func writeWheels(r release) error {
@@ -25,33 +27,57 @@ func writeWheels(r release) error {
 	if err != nil {
 		return err
 	}
-	name := "reprise_cli-" + version
-	info := name + ".dist-info/"
 	for _, b := range r.builds {
 		program, licenses, err := b.read()
 		if err != nil {
 			return err
 		}
-		files := []file{{name + ".data/scripts/" + b.program, 0o755, program}}
-		metadata := fmt.Appendf(nil, "Metadata-Version: 2.4\nName: reprise-cli\nVersion: %s\nSummary: %s\nLicense: %s\n", version, summary, license)
-		for _, l := range licenses {
-			metadata = fmt.Appendf(metadata, "License-File: %s\n", l.name)
-			files = append(files, file{info + "licenses/" + l.name, l.mode, l.data})
-		}
-		wheel := []byte("Wheel-Version: 1.0\nGenerator: make dist\nRoot-Is-Purelib: false\n")
-		for platform := range strings.SplitSeq(b.wheel, ".") {
-			wheel = fmt.Appendf(wheel, "Tag: py3-none-%s\n", platform)
-		}
-		files = append(files, file{info + "METADATA", 0o644, metadata}, file{info + "WHEEL", 0o644, wheel})
-		list, err := record(info+"RECORD", files)
-		if err != nil {
-			return err
-		}
-		if err := r.writeZip(name+"-py3-none-"+b.wheel+".whl", append(files, list)); err != nil {
+		w := wheel{name: wheelName, version: version, summary: summary, platforms: b.wheel, licenses: licenses}
+		w.files = []file{{w.base() + ".data/scripts/" + b.program, 0o755, program}}
+		if err := r.writeWheel(w); err != nil {
 			return err
 		}
 	}
-	return nil
+	if r.sdk == "" {
+		return nil
+	}
+	return r.writePython(version)
+}
+
+// wheel is the content of one file for pip.
+type wheel struct {
+	name, version, summary string
+	platforms              string // tags, joined by dots
+	headers                string // more lines of the metadata
+	readme, entryPoints    []byte // may be nil
+	files, licenses        []file
+}
+
+func (w wheel) base() string { return strings.ReplaceAll(w.name, "-", "_") + "-" + w.version }
+
+func (r release) writeWheel(w wheel) error {
+	info, files := w.base()+".dist-info/", w.files
+	metadata := fmt.Appendf(nil, "Metadata-Version: 2.4\nName: %s\nVersion: %s\nSummary: %s\nLicense: %s\n%s", w.name, w.version, w.summary, license, w.headers)
+	for _, l := range w.licenses {
+		metadata = fmt.Appendf(metadata, "License-File: %s\n", l.name)
+		files = append(files, file{info + "licenses/" + l.name, l.mode, l.data})
+	}
+	if w.readme != nil {
+		metadata = fmt.Appendf(metadata, "Description-Content-Type: text/markdown\n\n%s", w.readme)
+	}
+	if w.entryPoints != nil {
+		files = append(files, file{info + "entry_points.txt", 0o644, w.entryPoints})
+	}
+	about := fmt.Appendf(nil, "Wheel-Version: 1.0\nGenerator: make dist\nRoot-Is-Purelib: %t\n", w.platforms == "any")
+	for platform := range strings.SplitSeq(w.platforms, ".") {
+		about = fmt.Appendf(about, "Tag: py3-none-%s\n", platform)
+	}
+	files = append(files, file{info + "METADATA", 0o644, metadata}, file{info + "WHEEL", 0o644, about})
+	list, err := record(info+"RECORD", files)
+	if err != nil {
+		return err
+	}
+	return r.writeZip(w.base()+"-py3-none-"+w.platforms+".whl", append(files, list))
 }
 
 var (
