@@ -4,7 +4,10 @@ package languages
 
 import "testing"
 
-func TestTypeScript(t *testing.T) { t.Log(succeed(t, npm(t, "typescript", "test"))) }
+// The flag leaves out the build, which would delete typescript/dist while other tests use it.
+func TestTypeScript(t *testing.T) {
+	t.Log(succeed(t, npm(t, "typescript", "test", "--ignore-scripts")))
+}
 
 func TestTypeScriptExample(t *testing.T) { t.Log(succeed(t, npm(t, "examples/typescript", "test"))) }
 
