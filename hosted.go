@@ -26,6 +26,13 @@ func (hosted) GoBeside(orchestration any, fn func()) {
 	o.h.Go(func() { o.runBranch(b, fn) })
 }
 
+func (hosted) Adopt(orchestration, awaitable any) {
+	o := orchestration.(*Orchestration)
+	if f := awaitable.(Awaitable).of(o); f.isCall {
+		o.branch().lastStep = f.what
+	}
+}
+
 func (hosted) EarlyEnd(orchestration any) func(error) {
 	o := orchestration.(*Orchestration)
 	s := o.branch().scope

@@ -90,7 +90,8 @@ func (s *step) begin(b *block, c frame) {
 		return
 	}
 	w := s.waitOf(b, c)
-	if w.id, w.block, w.source, w.bugs = c.ID, b, sourceOf(c), s.bugs; c.Kind == "background" {
+	w.id, w.of, w.block, w.source, w.bugs = c.ID, c.Of, b, sourceOf(c), s.bugs
+	if c.Kind == "background" {
 		s.inBackground(w)
 	} else {
 		s.waits = append(s.waits, w)

@@ -40,6 +40,7 @@ type wait struct {
 	what   string // names its value
 	do     func(o *reprise.Orchestration) (json.RawMessage, error)
 	inner  *block // the block that it opens, if any
+	of     []int  // the futures that it waits for
 	bugs   int    // that the run had before
 }
 
@@ -118,6 +119,10 @@ func (s *step) startHelper(w *wait) {
 
 // help is the body of a helper.
 func (r *run) help(b *block, w *wait) {
+	// In Go, this coroutine would have made the calls itself. Only then does a step after their cancellation count as a cleanup.
+	for _, id := range w.of {
+		r.hosted.Adopt(w.block.o, r.future(id).Future)
+	}
 	for w != nil {
 		f, ok := r.waitFor(w)
 		if !ok {

@@ -21,6 +21,8 @@ type Hosted interface {
 	Park(what string, misfit error)
 	// GoBeside is o.Go for a coroutine that was started with o. The new one is its sibling, so chains of them do not get deeper.
 	GoBeside(o any, fn func())
+	// Adopt counts the call of a reprise.Future as a step of the running coroutine, although another has started it.
+	Adopt(o, future any)
 	// EarlyEnd is called by the function of a scope or a section. With the result, another coroutine can end the work of that
 	// block while the function still waits, as if it had returned err.
 	EarlyEnd(o any) func(err error)
