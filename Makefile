@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long test-all nightly hunt proofs deployment race exact sim flips quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript languages bench bench-short failover long-history eternal big-batch armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
+.PHONY: help check fmt test test-long test-all nightly hunt proofs deployment race exact sim flips quiet planted outcomes outcomes-planted outcomes-languages fuzz e2e e2e-long life javascript languages bench bench-short failover long-history eternal big-batch armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -68,6 +68,9 @@ outcomes: outcomes-planted ## run generated programs with new seeds for TIME; fa
 
 outcomes-planted: ## plant bugs that give wrong effects, and check that generated programs find each
 	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v -tags=long ./internal/testing/outcomes -outcomes.planted
+
+outcomes-languages: ## run generated programs in TypeScript and Python with new seeds for TIME, with kills (after make languages)
+	$(GO) test -count=1 -timeout 0 -run TestGeneratedPrograms -v -tags=long ./e2e/languages -generated.hunt=$(TIME) $(value ARGS)
 
 fuzz: ## run each fuzz test for two minutes; ARGS are another time and a pattern for the names
 	scripts/fuzz.sh $(value ARGS)

@@ -11,10 +11,15 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/testing/heavy"
+	"github.com/reprise-run/reprise/internal/testing/outcomes"
 	"github.com/reprise-run/reprise/internal/testing/releases"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
-func TestMain(m *testing.M) { os.Exit(heavy.Run(m)) }
+func TestMain(m *testing.M) {
+	testcluster.Main(map[string]func(){outcomes.NodeRole: outcomes.RunNode})
+	os.Exit(heavy.Run(m))
+}
 
 // inCheckout returns the absolute path of a file of the repository.
 func inCheckout(t testing.TB, name string) string {

@@ -43,8 +43,9 @@ var layers = []layer{
 	{name: "commands", on: "cli", apart: true, packages: `cmd/reprise/internal/admin/... cmd/reprise/internal/agents/... cmd/reprise/internal/flow/...
 		cmd/reprise/internal/instances/... cmd/reprise/internal/nodes/...`},
 	{name: "examples", on: "testing", packages: "examples/..."},
-	{name: "programs", on: "analyzer commands examples", apart: true, packages: `bench/... cmd/... docs/... e2e/... tools/...
-		internal/testing/outcomes/... internal/testing/sim/...`},
+	{name: "outcomes", on: "testing", packages: "internal/testing/outcomes/..."},
+	{name: "programs", on: "analyzer commands examples outcomes", apart: true, packages: `bench/... cmd/... docs/... e2e/... tools/...
+		internal/testing/sim/...`},
 }
 
 // layerOf returns the layer of a package, and the pattern that puts it there; nil if there is none.

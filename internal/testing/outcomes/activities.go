@@ -277,13 +277,19 @@ func (c code) refund(ctx context.Context, in call) (err error) {
 		return errDead
 	}
 	defer func() { o.ledger.end(q, err, ctx.Err() != nil) }()
-	o.ledger.beginUndo(undoStart{stepOfRun{q.instance, in.Path}, false})
-	if o.steps[in.Path].has(UndoFails) && q.life == 0 {
+	return c.serveUndo(q)
+}
+
+// serveUndo is the service that takes a step back.
+func (c code) serveUndo(q *request) error {
+	o := c.order(q.Path)
+	o.ledger.beginUndo(undoStart{stepOfRun{q.instance, q.Path}, false})
+	if o.steps[q.Path].has(UndoFails) && q.life == 0 {
 		return errRefused
 	}
 	o.ledger.undo(q)
-	c.at(Undone, in.Path)
-	if o.steps[in.Path].has(UndoLost) && q.number == 1 {
+	c.at(Undone, q.Path)
+	if o.steps[q.Path].has(UndoLost) && q.number == 1 {
 		return unknown(errNoAnswer)
 	}
 	return nil

@@ -20,6 +20,7 @@
 //	excuses.go      what the judge forgives, with quotes from the guarantees
 //	scenes.go       programs about what callers send; each has a file with its code and rules, such as chat.go
 //	oldrules.go     runs that have the old rules, as stored ones do, and the upgrade that ends them
+//	guests.go       the same programs in TypeScript and Python, in real time; also guestprocess.go and guestservices.go
 //	shrink.go       from a failure to a small case
 //
 // A seed fixes the case, but not the order of goroutines. So a failure may need several runs.

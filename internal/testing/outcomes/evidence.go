@@ -133,7 +133,8 @@ type evidence struct {
 	root       reprise.InstanceID
 	runs       map[reprise.InstanceID]run
 	replies    map[string][]receipt
-	undosShown int // in the history of the root, after a repair
+	raised     map[string][]sentMessage // the acknowledged messages, by path; only for guests
+	undosShown int                      // in the history of the root, after a repair
 
 	// Only scenes have the rest.
 	sent    []sending
@@ -188,10 +189,16 @@ func (o *order) gather(e *evidence) bool {
 	e.root, e.met, e.replies = o.root, slices.Clone(o.met), maps.Clone(o.replies)
 	e.canceled, e.parks, e.oldJobs = o.canceled, o.parks, o.oldJobs
 	e.outdated, e.keptFailures = o.outdated, o.keptFailures
+	if o.guests != nil {
+		e.raised = maps.Clone(o.messages)
+	}
 	o.mu.Unlock()
 	var ids []reprise.InstanceID
 	e.requests, e.effects, ids = o.ledger.read()
 	e.troubles, e.undoing = o.troublesSince(e.began), o.ledger.undoOrder(nil)
+	if o.guests != nil { // a real machine can delay anything, like a planned stop
+		e.troubles = append(e.troubles, trouble{fate: Stop})
+	}
 	problem := errors.Join(o.readAccount(e), o.readHistory(e), o.countDropped(e))
 	e.effects = slices.DeleteFunc(e.effects, e.isWrittenOff)
 	before := e.runs
@@ -210,6 +217,9 @@ func (o *order) gather(e *evidence) bool {
 			o.note("%s is %v, and saw %s", id, r.Status, []byte(r.CustomStatus))
 		}
 		e.runs[id], problem = r, errors.Join(problem, err)
+	}
+	if o.guests != nil {
+		e.assumeCancellation()
 	}
 	if e.ended = e.runs[e.root].Completed; problem != nil {
 		o.complain(callsSucceed, "read the outcome: %v", problem)

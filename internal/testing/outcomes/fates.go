@@ -138,6 +138,10 @@ func (o *order) purge(ctx context.Context, id reprise.InstanceID) error {
 }
 
 func (o *order) strikeHosts(f Fate, p *process) {
+	if o.guests != nil {
+		o.guests.strike(f, p, o.program.Number)
+		return
+	}
 	if p.dead() || (f.Do == Stop || f.Do == Rolling) && len(o.planned) > 0 || !o.blows.allow(o.program.Number) {
 		return
 	}

@@ -128,6 +128,7 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 	j.eachSight(j.cause)
 	j.eachSight(j.success)
 	j.eachSight(j.answers)
+	j.messages()
 	j.unknownEffects()
 	j.state()
 	if !operatorKeeps.excuses(slices.Contains(e.repairs, RewindKeep)) {

@@ -48,7 +48,7 @@ const (
 	badRelease release = "2-bad" // the same, with the mistakes of badInRelease
 )
 
-// world is a cluster with its Go workers. It must be used in a synctest bubble, and is safe for concurrent use.
+// world is a cluster with its Go workers. Unless it has guests, it must be used in a synctest bubble. It is safe for concurrent use.
 type world struct {
 	t       testing.TB
 	ctx     context.Context // ends with the case
@@ -63,6 +63,7 @@ type world struct {
 	exits   sync.WaitGroup // all that ends with a process
 	planned chan struct{}  // has a token during a planned restart
 
+	guests    *guests // nil unless the processes are real
 	telemetry *telemetry
 	values    valuewatch.Watch
 	ambushes  ambushes
@@ -143,12 +144,16 @@ func (w *world) startAll() {
 
 // close ends all processes, after ctx has ended.
 func (w *world) close() {
+	w.endProcesses()
+	time.Sleep(time.Minute) // for functions that ignore their context
+}
+
+func (w *world) endProcesses() {
 	w.tasks.Wait()
 	for _, h := range slices.Concat(w.workers, w.nodes) {
 		w.kill(w.processOf(h))
 	}
 	w.exits.Wait()
-	time.Sleep(time.Minute) // for functions that ignore their context
 }
 
 // spawn runs a task in the background, unless the case is over.
@@ -177,7 +182,9 @@ func (w *world) start(h *host) {
 	w.mu.Lock()
 	p := &process{host: h, release: h.release, oldRules: w.oldRules}
 	launch := w.launchNode
-	if h.disk == nil {
+	if w.guests != nil {
+		launch = w.guests.launch
+	} else if h.disk == nil {
 		launch = w.launchWorker
 	}
 	w.mu.Unlock()
