@@ -54,6 +54,6 @@ export function lineIn(stack = ""): string | undefined {
   return file && line && `${pathOf(file)}:${line}`;
 }
 
-function pathOf(file: string): string {
+export function pathOf(file: string): string {
   return file.startsWith("file:///") ? fileURLToPath(file) : file;
 }

@@ -2,12 +2,13 @@ import { Dispatcher } from "./dispatcher.ts";
 import { parseBody } from "./frames.ts";
 import { Host } from "./host.ts";
 import type { ConnectionOptions, Duration } from "./options.ts";
+import { hashProgram } from "./program.ts";
 import { Registry } from "./registry.ts";
 
 export interface WorkerOptions extends ConnectionOptions {
   /** The worker's name in lists and logs. */
   name?: string;
-  /** Names the build of your code, such as its commit. Without it, each process counts as a release of its own. */
+  /** Names the build of your code, such as its commit. The default is a hash of your loaded files, without libraries. */
   program?: string;
   labels?: Record<string, string>;
   /** How many activities run at a time. */
@@ -45,7 +46,7 @@ interface Serving {
 /** Runs orchestrators, activities and entities for a cluster. SIGTERM and SIGINT begin a planned stop. */
 export class Worker extends Registry implements AsyncDisposable {
   readonly #settings: ConnectionOptions;
-  readonly #options: object;
+  readonly #options: Omit<WorkerOptions, keyof ConnectionOptions>;
   #serving: Serving | undefined;
   #stopping = false;
   #awaited = false;
@@ -94,7 +95,7 @@ export class Worker extends Registry implements AsyncDisposable {
 
   /** Replays the open runs with this code, without taking work, and returns the report. */
   async preflight({ signal }: { signal?: AbortSignal } = {}): Promise<PreflightReport> {
-    const body = this.bindings.describe(this.#options);
+    const body = this.#describe();
     const host = this.#connect();
     try {
       return parseBody(await host.request({ name: "preflight", body, signal })) as PreflightReport;
@@ -103,9 +104,15 @@ export class Worker extends Registry implements AsyncDisposable {
     }
   }
 
+  #describe(): string {
+    const { activities, orchestrators, operations } = this.bindings;
+    const program = this.#options.program ?? hashProgram([...activities.values(), ...orchestrators.values(), ...operations.values()]);
+    return this.bindings.describe({ ...this.#options, program });
+  }
+
   #serve(): Serving {
     if (this.#serving) return this.#serving;
-    const body = this.bindings.describe(this.#options);
+    const body = this.#describe();
     const host = this.#connect();
     const connected = Promise.withResolvers<undefined>();
     const onSignal = (signal: NodeJS.Signals) => {
