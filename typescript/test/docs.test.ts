@@ -20,7 +20,7 @@ await mkdir(join(project.path, "node_modules/@reprise-run"), { recursive: true }
 await symlink(root, join(project.path, "node_modules/@reprise-run/sdk"));
 for (const name of ["zod", "@types"]) await symlink(join(root, "node_modules", name), join(project.path, "node_modules", name));
 await writeFile(join(project.path, "package.json"), '{"type": "module"}');
-for (const page of ["../docs/develop/typescript.md", "README.md"]) {
+for (const page of ["../docs/develop/typescript.md", "README.md", "../README.md"]) {
   for (const [, code = "", name = ""] of (await readFile(join(root, page), "utf8")).matchAll(/^```ts\n(\/\/ (\S+\.ts)\n.*?)^```/gms)) {
     await writeFile(join(project.path, name), code);
   }
@@ -42,7 +42,7 @@ function startWorker() {
 }
 
 test("the programs have the right types", async () => {
-  await tsc("--noEmit", "--module", "nodenext", "--allowImportingTsExtensions", "--skipLibCheck", "worker.ts", "ask.ts", "agent.test.ts", "hello.ts");
+  await tsc("--noEmit", "--module", "nodenext", "--allowImportingTsExtensions", "--skipLibCheck", "worker.ts", "ask.ts", "agent.test.ts", "hello.ts", "fulfil.ts");
 });
 
 test("the README's program greets", async () => {
@@ -76,4 +76,24 @@ test("compiled CommonJS names the line of its source", async () => {
     node.run(Main).catch(console.log);`);
   await tsc("--module", "nodenext", "--sourceMap", "--skipLibCheck", "careless.cts");
   assert.match(await run(process.execPath, "--enable-source-maps", "careless.cjs"), /careless\.cts:4\b/);
+});
+
+test("a release is named by its code", async () => {
+  const releaseOf = async (comment: string) => {
+    const name = `build-${comment}-${crypto.randomUUID()}`;
+    await writeFile(join(project.path, "extra.ts"), `// ${comment}`);
+    await writeFile(join(project.path, "named.ts"), `import "./extra.ts";
+      import { Activity, Client, Worker } from "@reprise-run/sdk";
+      await using worker = new Worker({ name: process.argv[2] });
+      worker.bind(new Activity("named"), () => undefined);
+      await worker.start();
+      await using client = new Client();
+      console.log(JSON.stringify(await client.do("ListWorkers", {})));`);
+    const { workers } = JSON.parse(await run(process.execPath, "named.ts", name)) as { workers: { name: string; go: { program: string } }[] };
+    return workers.find((worker) => worker.name === name)?.go.program;
+  };
+  const first = await releaseOf("one");
+  assert.match(first ?? "", /^[0-9a-f]{64}$/);
+  assert.equal(await releaseOf("one"), first);
+  assert.notEqual(await releaseOf("two"), first);
 });
