@@ -12,6 +12,7 @@ import (
 type block struct {
 	id   int
 	kind string
+	at   string // the line of its command
 	o    *reprise.Orchestration
 	// scope is the block itself. But in Go, a section and WithoutPlace use the orchestration of the block around them.
 	scope   *block
@@ -106,7 +107,7 @@ func (r *run) continueAsNew(b *block, err error) {
 
 // openBlock returns the wait for the command "block".
 func (r *run) openBlock(around *block, c frame) *wait {
-	b := &block{id: c.ID, kind: c.Kind}
+	b := &block{id: c.ID, kind: c.Kind, at: c.At}
 	d := must(parseDuration(c.Duration))
 	enter := func(o *reprise.Orchestration) error { return r.enter(b, o, c) }
 	var open func(*reprise.Orchestration) error

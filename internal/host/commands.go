@@ -15,7 +15,7 @@ import (
 // These commands get a "resume". A wait needs a coroutine, while a call is answered within its step.
 var (
 	waitOps = []string{"await", "race", "first", "all", "map", "batch", "until", "undo", "block"}
-	callOps = []string{"detach", "send", "signal", "tryEvent", "patched", "deprecatePatch", "newId", "random", "shouldContinueAsNew"}
+	callOps = []string{"detach", "send", "signal", "tryEvent", "patched", "deprecatePatch", "recorded", "newId", "random", "shouldContinueAsNew"}
 )
 
 // carryOut makes the call of the Go API that a command stands for.
@@ -120,12 +120,24 @@ func callFor(o *reprise.Orchestration, c frame) (json.RawMessage, error) {
 	case "deprecatePatch":
 		o.DeprecatePatch(c.Name)
 		return nil, nil
+	case "recorded":
+		return json.Marshal(o.Recorded(namedStep(needed(c.Target, "target"))))
 	case "newId":
 		return json.Marshal(o.NewID())
 	case "random":
 		return json.Marshal(o.Rand().Float64())
 	}
 	return json.Marshal(o.ShouldContinueAsNew())
+}
+
+func namedStep(t target) reprise.NamedStep {
+	switch t.Kind {
+	case "activity":
+		return reprise.NewActivity[any, json.RawMessage](t.Name)
+	case "orchestrator":
+		return anyOrchestrator(t.Name)
+	}
+	panic(fmt.Sprintf("recorded takes an activity or an orchestrator, but %q is of the kind %q", t.Name, t.Kind))
 }
 
 func detach(o *reprise.Orchestration, c frame) (json.RawMessage, error) {

@@ -114,6 +114,8 @@ type talk struct {
 	ready  chan struct{} // has a value if inbox may have frames
 	// abort, if set, is called for the frame "abort". Only the goroutine of [guest.route] uses the field.
 	abort func()
+	// onBroken, if set, gets the frame "broken". It must not block.
+	onBroken atomic.Pointer[func(frame)]
 
 	mu         sync.Mutex // guards the fields below
 	inbox      []frame
@@ -159,6 +161,10 @@ func (t *talk) deliver(f frame) bool {
 	}
 	if f.Op == "abort" && t.abort != nil {
 		t.abort()
+		return true
+	}
+	if tell := t.onBroken.Load(); f.Op == "broken" && tell != nil {
+		(*tell)(f)
 		return true
 	}
 	t.mu.Lock()

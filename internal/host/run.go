@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/engine"
@@ -37,6 +38,8 @@ type run struct {
 	// bugs counts the steps that a panic has cut short, and lastBug describes the newest. The run goes on after one only to fail.
 	bugs    int
 	lastBug reprise.PanicError
+	// broken is a bug that the guest has found between two facts. The goroutine that reads the frames sets it.
+	broken atomic.Pointer[frame]
 }
 
 // fact is a frame for the guest, with the names that a mistake in its handling needs.
@@ -61,6 +64,7 @@ func (g *guest) orchestrator(name, version string) func(*reprise.Orchestration, 
 			t.close()
 			go t.send(frame{Op: "drop"})
 		})
+		t.onBroken.Store(new(r.noteBroken))
 		hosted.CheckValues(r.messageFits)
 		root := &block{kind: "scope"}
 		err := r.runBlock(root, o, fact{
@@ -84,6 +88,9 @@ func (r *run) exchange(f fact) (commands []frame, idle frame) {
 		r.execution, f.Info = self.Execution, r.info()
 	}
 	commands, idle = r.talk.exchange(f.frame)
+	if r.broken.Load() != nil && !readOnly { // it may have crossed the fact
+		idle = *r.broken.Swap(nil)
+	}
 	switch {
 	case idle.Err == nil, f.Op == "handle" && !idle.Err.Bug:
 	case idle.Err.Unfit && f.what != "":
@@ -103,6 +110,10 @@ func (r *run) exchange(f fact) (commands []frame, idle frame) {
 		switch {
 		case c.Op == "return" && c.Err != nil && (c.Err.Bug || !c.Err.failsBlock()):
 			r.panicFor(c)
+		case c.Op == "return" && c.Err != nil && r.blockOf(c.In).kind == "background" && !errors.Is(r.errors.errorOf(c.Err), reprise.ErrCanceled):
+			r.panicFor(frame{At: cmp.Or(c.At, r.blockOf(c.In).at), Err: &failure{
+				Message: fmt.Sprintf("background work has failed: %v; catch the error in its function", r.errors.errorOf(c.Err)), Stack: c.Err.Stack,
+			}})
 		case c.Op == "return", c.Op == "continueAsNew":
 			returns++
 		case slices.Contains(waitOps, c.Op), slices.Contains(callOps, c.Op):
@@ -118,6 +129,13 @@ func (r *run) exchange(f fact) (commands []frame, idle frame) {
 			"resolves; move I/O into an activity, and wait only for what the orchestration gives you")
 	}
 	return commands, idle
+}
+
+// noteBroken runs beside the engine.
+func (r *run) noteBroken(f frame) {
+	f.Err = cmp.Or(f.Err, &failure{Message: "the orchestrator cannot go on"})
+	f.Err.Bug, f.Err.Unfit = true, false
+	r.broken.CompareAndSwap(nil, &f)
 }
 
 // runInfo is what the code can learn of its run.

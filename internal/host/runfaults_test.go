@@ -92,6 +92,21 @@ func TestMistakeParksTheRun(t *testing.T) {
 			},
 			want: "timout",
 		},
+		"broken": {
+			then: func(p puppetBlock) (json.RawMessage, *failure) {
+				p.do(frame{Op: "broken", At: "order.ts:8", Err: &failure{Message: "it waits for fetch", Bug: true}})
+				return p.call("work", nil)
+			},
+			want: "at order.ts:8: it waits for fetch",
+		},
+		"background work that fails": {
+			then: func(p puppetBlock) (json.RawMessage, *failure) {
+				return p.waitWith(frame{Op: "block", Kind: "background", At: "order.ts:6"}, func(puppetBlock) (json.RawMessage, *failure) {
+					return nil, &failure{Message: "the lease is lost", Code: "lost"}
+				})
+			},
+			want: "at order.ts:6: background work has failed: the lease is lost",
+		},
 		"result that does not fit": {result: unfitValue, want: `it does not read the output of activity "work"`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -173,6 +188,22 @@ func TestGuestsLinesAreNamed(t *testing.T) {
 		err := newBareRun(t, code).Replay(r.past)
 		if differs, ok := errors.AsType[*history.NondeterminismError](err); !ok || differs.Site != want {
 			t.Errorf("got %v; want a difference at %s", err, want)
+		}
+	}
+}
+
+func TestRecordedRepairsAChangeWithoutAPatch(t *testing.T) {
+	repaired := func(p puppetBlock) (json.RawMessage, *failure) {
+		if had, _ := p.wait(frame{Op: "recorded", Target: activityTarget("release")}); string(had) == "true" {
+			return p.call("release", nil)
+		}
+		return p.call("work", nil)
+	}
+	for _, activity := range []string{"work", "release"} {
+		r := newBareRun(t, func(p puppetBlock) (json.RawMessage, *failure) { return p.call(activity, nil) })
+		must(r.begin("1"))
+		if err := newBareRun(t, repaired).Replay(r.past); err != nil {
+			t.Errorf("a history with %s: %v", activity, err)
 		}
 	}
 }
