@@ -175,11 +175,16 @@ func (r *Registry) declare(b binding, d *declaration, fn function[*Orchestration
 		h := handle.(*engine.Handle)
 		o, in := newOrchestration(h, r), fn.newInput()
 		var err error
-		engine.CallUser(func() {
+		compute := func() {
 			if err = o.readInput(what, h.Started().Input, in, check); err == nil {
 				s, err = d.apply(valueAt(in), internalapi.Start{Tags: h.Started().Tags})
 			}
-		})
+		}
+		if r.aroundSetups != nil {
+			r.aroundSetups(o, what, compute)
+		} else {
+			engine.CallUser(compute)
+		}
 		if err != nil {
 			return s, FailureOf(o.codec, NonRetryable(fmt.Errorf("orchestration %q cannot run: %w", b.name, err)))
 		}

@@ -16,7 +16,6 @@ import (
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/fields"
-	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -162,8 +161,8 @@ func (r *EntityRun) Do(operation string, trace history.Trace, input history.Payl
 		var panicked *OperationPanic
 		switch v := recover(); {
 		case v != nil:
-			failure = FailureOf(r.code.codec, &PanicError{Value: guard.Text(v), Stack: engine.PanicStack()})
-			panicked = &OperationPanic{failure, engine.PanicSites(maxPanicSites)}
+			panicked = panicOfOperation(r.code.codec, v)
+			failure = panicked.Failure
 		case !returned:
 			failure = FailureOf(r.code.codec, &PanicError{Value: "the operation called runtime.Goexit"})
 			panicked = &OperationPanic{Failure: failure}

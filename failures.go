@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // FailureOf returns what is recorded of err: its text, its code, and the same of the
@@ -115,6 +116,9 @@ func (r *failureRecorder) failureOf(err error, depth int) *history.Failure {
 	}
 	r.recorded++
 	f := &history.Failure{Type: fmt.Sprintf("%T", err), Message: err.Error(), Code: codeOf(err)}
+	if _, ok := err.(internalapi.ForeignError); ok {
+		f.Type = ""
+	}
 	var wrapped []error // those of f.Inner that are recorded in full
 	for _, inner := range guard.Unwrap(err) {
 		switch {

@@ -1,7 +1,11 @@
 package reprise
 
 import (
+	"cmp"
+
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
@@ -10,7 +14,10 @@ type hosted struct{ o *Orchestration }
 
 func (h hosted) Handle() any { return h.o.h }
 
-func (h hosted) CheckValues(fits func(what string, value any) error) { h.o.fits = fits }
+func (h hosted) CheckValues(fits func(internalapi.Message, any) error) { h.o.fits = fits }
+
+// isHosted reports whether the code is in another language.
+func (r *running) isHosted() bool { return r.fits != nil }
 
 func (h hosted) Park(what string, misfit error) { h.o.parkAt(what, &PayloadError{what, misfit}) }
 
@@ -57,4 +64,17 @@ func (r *EntityRun) blameUnfit(e *EntityContext, err error) error {
 	}
 	e.unfit = history.UnfitInput
 	return NonRetryable(&PayloadError{"input of " + operation{name: e.operation}.what(e.info.Entity), unfit.Err})
+}
+
+// panicOfOperation describes what an operation has panicked with. Call it in the deferred function that recovers.
+func panicOfOperation(c Codec, v any) *OperationPanic {
+	bug, ok := v.(*internalapi.Bug)
+	if !ok {
+		return &OperationPanic{FailureOf(c, &PanicError{Value: guard.Text(v), Stack: engine.PanicStack()}), engine.PanicSites(maxPanicSites)}
+	}
+	p := &OperationPanic{Failure: FailureOf(c, &PanicError{Value: bug.Message, Stack: cmp.Or(bug.Stack, bug.At)})}
+	if bug.At != "" {
+		p.Sites = []string{engine.Source{At: bug.At}.Site()}
+	}
+	return p
 }

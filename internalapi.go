@@ -33,6 +33,7 @@ func init() {
 			code.fits = fits
 		}
 	}
+	internalapi.AroundSetups = func(r any, around func(any, string, func())) { r.(*Registry).aroundSetups = around }
 	internalapi.StepOf = func(d any) internalapi.Step { return d.(descriptor).untyped().fakedStep() }
 }
 

@@ -122,6 +122,9 @@ type refusedCleanup struct {
 //
 // If the last call has succeeded despite the cancellation, a deferred cleanup is the first to get it. That differs from
 // an ordinary step only in what follows: the code does not ask what the error is, begins nothing else, and succeeds.
+//
+// In other languages, the error of a cleanup replaces the one that was under way, and nobody sees the code look at an
+// error. So neither excuses a step there.
 func (o *Orchestration) noteRefusal(what string, by *CanceledError, f *future) *refusedCleanup {
 	b := o.branch()
 	first, before := b.heardOf == nil || b.heardOf.scopeBorn != by.scopeBorn, b.lastStep
@@ -141,9 +144,9 @@ func (o *Orchestration) noteRefusal(what string, by *CanceledError, f *future) *
 	refused.looseEnd = o.scope.addLooseEnd(func(end ending) {
 		switch delete(b.refused, what); {
 		case b.named, f != nil && f.noEffect:
-		case first && end.err == nil && b.lastStep == before && !refused.examined.Load():
+		case first && end.err == nil && b.lastStep == before && (o.isHosted() || !refused.examined.Load()):
 			o.nameLooseEnd(what, history.NoID, history.Unfinished)
-		case !first && !end.passesOn(refused.err):
+		case !first && (o.isHosted() || !end.passesOn(refused.err)):
 			o.nameLooseEnd("the cleanup by "+what, history.NoID, history.Unfinished)
 		}
 	})

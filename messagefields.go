@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // An event or an update that does not [fit] goes back to its sender, or is skipped, and the history says so. But code does
@@ -28,7 +29,7 @@ type decoded struct {
 type screened struct{}
 
 // tryMessage decodes a message as a t, unseen by the code. what names the value in errors.
-func (o *Orchestration) tryMessage(what string, data history.Payload, t reflect.Type) (value any, err error) {
+func (o *Orchestration) tryMessage(m internalapi.Message, what string, data history.Payload, t reflect.Type) (value any, err error) {
 	c := codecs.Unseen(o.codec)
 	value = reflect.New(t).Interface()
 	err = decodeError(what, value, errCodecExits)
@@ -39,7 +40,7 @@ func (o *Orchestration) tryMessage(what string, data history.Payload, t reflect.
 		c.ParkLater("decode the "+what, errors.Unwrap(err))
 	}
 	if err == nil && o.fits != nil {
-		if misfit := o.fits(what, value); misfit != nil {
+		if misfit := o.fits(m, value); misfit != nil {
 			err = &PayloadError{what, misfit}
 		}
 	}
@@ -49,14 +50,14 @@ func (o *Orchestration) tryMessage(what string, data history.Payload, t reflect.
 var errCodecExits = errors.New("the codec called runtime.Goexit")
 
 // skipMisfits makes the future of a message skip what does not fit a t. part begins the name of the value in errors.
-func (f *future) skipMisfits(part string, t reflect.Type) {
+func (f *future) skipMisfits(m internalapi.Message, part string, t reflect.Type) {
 	o, cancel := f.o, f.cancel
 	o.h.Inbox().SetFilter(f.arrival, engine.Filter{
 		Check: func(data history.Payload) *history.Failure {
 			if t == reflect.TypeFor[None]() || t == reflect.TypeFor[Raw]() {
 				return nil
 			}
-			value, err := o.tryMessage(part+f.what, data, t)
+			value, err := o.tryMessage(m, part+f.what, data, t)
 			switch {
 			case err == nil && o.h.Rules().HasWholeValues() && !isCustom(o.codec): // the log must see the calls of another codec
 				f.fitting = &decoded{data, value}
@@ -98,7 +99,7 @@ func (o *Orchestration) refusesMisfit(u *engine.Update, what string, t reflect.T
 	if o.hasOldRules() || o.h.Quiet() && !o.h.Rules().HasWholeValues() {
 		return false
 	}
-	_, err := o.tryMessage("input of "+what, u.Input, t)
+	_, err := o.tryMessage(internalapi.Message{Kind: "update", Name: u.Name}, "input of "+what, u.Input, t)
 	if err != nil && o.h.Quiet() {
 		o.parkAt("input of "+what, err)
 	} else if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // Event declares an external event: its name and the type of its data. The name is
@@ -53,7 +54,7 @@ func (e event) receive(o *Orchestration, dataType reflect.Type) *future {
 	}
 	f.expect(e.name, func() {
 		f.arrival = o.h.Inbox().Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
-		f.skipMisfits("data of ", dataType)
+		f.skipMisfits(internalapi.Message{Kind: "event", Name: e.name}, "data of ", dataType)
 	})
 	return f
 }
@@ -249,7 +250,7 @@ func (u update) receive(o *Orchestration, inType reflect.Type) *future {
 			f.value = p.Update()
 			f.settle(p.Result, nil)
 		})
-		f.skipMisfits("input of ", inType)
+		f.skipMisfits(internalapi.Message{Kind: "update", Name: u.name}, "input of ", inType)
 	})
 	return f
 }

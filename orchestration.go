@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/snapshot"
 )
 
@@ -49,7 +50,7 @@ type running struct {
 	ids      uint64
 	rand     *rand.Rand
 	// fits is the check of [hosted.CheckValues]; nil for code in Go.
-	fits func(what string, value any) error
+	fits func(m internalapi.Message, value any) error
 	// root is the scope of the whole orchestration.
 	root *scope
 	// main is the branch of the orchestrator's own function.

@@ -37,14 +37,16 @@ type Registry struct {
 	versions      map[string][]bound        // of orchestrators, by name; oldest first
 	builtIn       map[string]engine.Program // orchestrators that Reprise binds by itself; the user's of the same name win
 	setups        map[binding]*internalapi.Setup
-	activities    map[string]ActivityFunc
-	limits        map[string]ActivityLimits
-	timeLimits    map[string]timeLimits // of the bound descriptors of activities
-	inputs        history.Inputs
-	entities      map[string]*EntityCode // by name in lower case
-	schedules     []schedule.Spec
-	queues        []Queue
-	errs          []error
+	// aroundSetups is that of [internalapi.AroundSetups], or nil.
+	aroundSetups func(o any, input string, compute func())
+	activities   map[string]ActivityFunc
+	limits       map[string]ActivityLimits
+	timeLimits   map[string]timeLimits // of the bound descriptors of activities
+	inputs       history.Inputs
+	entities     map[string]*EntityCode // by name in lower case
+	schedules    []schedule.Spec
+	queues       []Queue
+	errs         []error
 }
 
 // registryOptions are the options that [Registry.With] passes on.

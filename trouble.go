@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/ownmodule"
 	"github.com/reprise-run/reprise/internal/patches"
 )
@@ -92,7 +93,7 @@ func (a *attempts) takeResult(p *engine.Promise) {
 	why, refused := "", false
 	if a.out != nil {
 		why, refused = a.o.h.RefusesResult(p, func() *history.Failure {
-			_, err := a.o.tryMessage("output of "+a.future.what, p.Result, a.out)
+			_, err := a.o.tryMessage(internalapi.Message{Kind: "activity", Name: a.about.Name}, "output of "+a.future.what, p.Result, a.out)
 			return FailureOf(a.o.codec, err)
 		})
 	}

@@ -11,6 +11,7 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // DefaultAddress is the address at which a node serves clients by default.
@@ -51,6 +52,11 @@ func (c *Client) only(run history.ExecutionID) *Client {
 	bound := *c
 	bound.run = run
 	return &bound
+}
+
+func init() {
+	internalapi.RunOf = func(c any) string { return string(c.(*Client).run) }
+	internalapi.OnlyRun = func(c any, run string) any { return c.(*Client).only(history.ExecutionID(run)) }
 }
 
 // Dial returns a client for the cluster of the nodes at the given addresses (host:port, at

@@ -87,7 +87,7 @@ func (c *Client) StatusOf(ctx context.Context, id history.InstanceID, execution 
 }
 
 // Wait returns when the instance has ended. It does not poll. The error is [ErrNotFound] if
-// there is no such instance.
+// there is no such instance. The answer lacks the details that [Client.Status] adds, such as the steps to check.
 func (c *Client) Wait(ctx context.Context, id history.InstanceID) (Instance, error) {
 	return c.wait(ctx, c.reads(id, "wait", "wait for %q", id), durabletask.TaskHubSidecarServiceClient.WaitForInstanceCompletion)
 }

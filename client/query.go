@@ -80,7 +80,7 @@ func (c *Client) whyNoStack(ctx context.Context, id history.InstanceID, refusal 
 	case err != nil:
 		return errors.Join(refusal, err)
 	case in.OnWorker:
-		return &callError{fmt.Sprintf("%q runs on a worker of another SDK, and only Go code can tell where it waits", id), ErrNoHandler}
+		return &callError{fmt.Sprintf("%q runs on a worker of another SDK, which cannot tell where it waits", id), ErrNoHandler}
 	}
 	return refusal
 }

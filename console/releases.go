@@ -62,7 +62,7 @@ func planCanary(ctx context.Context, v *visit) (*plan, error) {
 
 // planWithdrawal withdraws a release, or undoes that.
 func planWithdrawal(ctx context.Context, v *visit) *plan {
-	p := &plan{Verb: "Withdraw", Subject: "A release of Go workers", Back: v.To("releases"), Fields: []field{{"release", "Release", "v2"}}}
+	p := &plan{Verb: "Withdraw", Subject: "A release of workers", Back: v.To("releases"), Fields: []field{{"release", "Release", "v2"}}}
 	p.Consequences = []string{
 		"Its workers get no more work, even after a restart. Running attempts may finish.",
 		"Its runs wait until you move them. Runs that began under old rules move at once.",

@@ -271,7 +271,10 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	}
 	x.decided, x.jitter, x.kept.decisions.repeats, x.growth.bytes = nil, nil, nil, 0
 	first, oldPosition := x.historyEvents == 0, x.position
-	x.runEpisode(arrived)
+	if x.guest.parkIfBroken(); x.err == nil {
+		x.runEpisode(arrived)
+		x.guest.parkIfBroken()
+	}
 	upToLocal := x.locals.pause.upToLocal
 	x.refusal, x.locals.pause.upToLocal, x.locals.pause.noteBytes, x.locals.pause.localTime = "", nil, 0, 0
 	if x.err != nil {

@@ -3,6 +3,7 @@ package engine
 import (
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -14,6 +15,13 @@ type Guest struct {
 	// name is that of the orchestrator. It is empty for a program in Go.
 	name    string
 	onClose func()
+	// bug is that of [Guest.Break].
+	bug atomic.Pointer[guestBug]
+}
+
+type guestBug struct {
+	Source
+	message string
 }
 
 // Source is a place in the code of a [Guest].
@@ -23,16 +31,44 @@ type Source struct {
 	Stack string // only for a panic
 }
 
+// Site returns At without its directories.
+func (s Source) Site() string { return s.At[strings.LastIndexAny(s.At, `/\`)+1:] }
+
 // Guest returns the part of the execution that knows code in another language.
 func (h *Handle) Guest() *Guest { return &h.x.guest }
 
-// Begin says that the program stands for such code. [Execution.Close] calls onClose, which must not block.
+// Begin says that the program stands for such code. [Execution.Close] calls onClose, which must not block, and may be nil.
 func (g *Guest) Begin(onClose func()) { g.name, g.onClose = g.x.started.Name, onClose }
 
 // MoveTo says where the running coroutine is from now on, and returns where it was.
 func (g *Guest) MoveTo(s Source) (before Source) {
 	before, g.x.current.source = g.x.current.source, s
 	return before
+}
+
+// Break says that the code has a bug which no step has shown. The present or the next episode then parks the execution.
+// Any goroutine may call it. It returns false if the execution was broken already.
+func (g *Guest) Break(message string, at Source) bool {
+	return g.bug.CompareAndSwap(nil, &guestBug{at, message})
+}
+
+// broken returns what [Guest.Break] was told, or nil.
+func (g *Guest) broken() *ParkedPanic {
+	bug := g.bug.Load()
+	if bug == nil {
+		return nil
+	}
+	f := (&history.Failure{Type: history.FailurePanic, Message: bug.message, Stack: g.stackOf(bug.Source)}).Bounded()
+	if g.x.onPanic != nil {
+		f = g.x.onPanic(f)
+	}
+	return &ParkedPanic{Failure: f, Site: bug.Site(), hasValue: true}
+}
+
+func (g *Guest) parkIfBroken() {
+	if p := g.broken(); p != nil {
+		g.x.fail(p)
+	}
 }
 
 func (g *Guest) close() {
@@ -47,20 +83,22 @@ func (g *Guest) siteOr(inGo func() string) string {
 	if g.name == "" {
 		return inGo()
 	}
-	at := g.x.current.source.At
-	return at[strings.LastIndexAny(at, `/\`)+1:]
+	return g.x.current.source.Site()
 }
 
 // panicStack is [PanicStack] for code in any language.
 func (g *Guest) panicStack() string {
-	switch s := g.x.current.source; {
-	case g.name == "":
+	if g.name == "" {
 		return PanicStack()
-	case s.Stack == "" && s.At != "":
-		return g.name + "\n\t" + s.At + "\n"
-	default:
-		return s.Stack
 	}
+	return g.stackOf(g.x.current.source)
+}
+
+func (g *Guest) stackOf(s Source) string {
+	if s.Stack == "" && s.At != "" {
+		return g.name + "\n\t" + s.At + "\n"
+	}
+	return s.Stack
 }
 
 // describe is [waitingHere] for code in any language.

@@ -18,6 +18,9 @@ const maxDescribed, maxStacks, maxFrames = 1000, 50, 20
 // answerStack answers [history.StackQuery]. Each coroutine wakes up where it waits, reads its own stack, and waits
 // again. No code of the user runs.
 func (x *Execution) answerStack() (history.Payload, *history.Failure, error) {
+	if p := x.guest.broken(); p != nil && !x.ended {
+		return nil, &history.Failure{Message: p.Error() + "; its next turn parks it"}, nil
+	}
 	s := history.Stack{Queries: slices.Sorted(maps.Keys(x.queries))}
 	if !x.ended && x.next != nil {
 		s.Updates, s.Coroutines = x.updates.handledUpdates(), []history.Coroutine{x.stackOf(x.next)}

@@ -33,9 +33,14 @@ type GoWorker struct {
 	Stopping bool `json:"stopping,omitempty" msgpack:",omitempty"`
 	// Withdrawn is set by its node, together with Stopping, if its release is withdrawn.
 	Withdrawn bool `json:"withdrawn,omitempty" msgpack:",omitempty"`
+	// Blocked is set, together with Stopping, while the main loop of a program in TypeScript or Python does not answer.
+	Blocked bool `json:"blocked,omitempty" msgpack:",omitempty"`
 	// Sides are its connections to other nodes than [Worker].Node.
 	Sides []SideConnection `json:"-" msgpack:",omitempty"`
 }
+
+// PlansToStop reports whether the end of its connection would be no surprise.
+func (w *GoWorker) PlansToStop() bool { return w.Stopping && !w.Blocked }
 
 // SideConnection is a further connection of a Go worker, which spares the work of one node the way through another.
 type SideConnection struct {

@@ -52,6 +52,8 @@ type RewindOptions struct {
 	// BelowRerunLevel is set until the cluster has [history.RerunLevel]. Then only a failure can be the point, and
 	// [Record].Earlier does not get the old execution.
 	BelowRerunLevel bool
+	// Waits reports whether the row of an activity says that no node has got its present attempt. Nil: none does.
+	Waits func(*Activity) bool
 
 	forecast bool // nothing will be written
 	staged   bool // see stagedrewind.go

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rewind"
@@ -26,6 +27,9 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	}
 	p, err := readPast(s, a, r, options)
 	if err != nil {
+		return nil, err
+	}
+	if err := markUncalled(s, a, r, p.Past, o.Waits); err != nil {
 		return nil, err
 	}
 	plan, refusal := rewind.NewPlan(p.Past, options)
@@ -69,6 +73,26 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		return w, err
 	}
 	return w, cmp.Or(w.RefuseLaterChildren(), w.RefuseOvertaken())
+}
+
+// markUncalled notes the open activities whose functions were not called, because no code could read their input. Only
+// their rows tell that.
+func markUncalled(s Reader, a Address, r *Record, p *rewind.Past, waits func(*Activity) bool) error {
+	if waits == nil || r.Status.Ended() {
+		return nil
+	}
+	restored, err := ReadRestoration(s, a.Partition)
+	if err != nil || !r.Created.After(restored.AnswersSince) { // after a backup, the old cluster may have gone on
+		return err
+	}
+	return ReadActivities(s, a, func(id int32, row *Activity) bool {
+		unsent := waits(row) || row.Options != nil && row.Options.AtMostOnce && row.MayHaveBegun.IsZero()
+		ownKey := row.TaskKey == "" || row.TaskKey == history.TaskKey(r.Execution, id)
+		if d := p.Decisions[id]; d != nil && unsent && ownKey && !row.MayHaveActed && strings.HasPrefix(row.LastFailure, history.FailureNoKey) {
+			d.MarkNotBegun()
+		}
+		return true
+	})
 }
 
 // readEarlier reads what the instance has besides its history.

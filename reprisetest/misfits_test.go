@@ -45,7 +45,7 @@ func TestASkippedEventShowsUntilOneFits(t *testing.T) {
 				answer, err := c.Why(ctx, run.ID())
 				succeeds(t, err)
 				for _, text := range []string{fmt.Sprint(now.Troubles), fmt.Sprint(in.Causes), fmt.Sprint(answer.Chain[0].Cause)} {
-					if strings.Contains(text, `"By" is missing`) != want || strings.Contains(text, "omitempty or a pointer") != want {
+					if strings.Contains(text, `"By" is missing`) != want || strings.Contains(text, "may be missing optional") != want {
 						t.Errorf("want %t after %v: %s", want, pause, text)
 					}
 				}

@@ -65,7 +65,7 @@ func (a advisor) on(c history.Cause) []Advice {
 	if c = c.WithCode(); c.Code == string(reason.UnknownField) {
 		return a.onUnknownField(c)
 	} else if c.Code == string(reason.Misfit) {
-		return append(a.onReason(reason.Misfit, c), Advice{"Or end the run without running its code", a.about("terminate")})
+		return append(a.onMisfit(c), Advice{"Or end the run without running its code", a.about("terminate")})
 	}
 	if c.State == history.CodeBacksOff {
 		return []Advice{{Text: "Repair what makes it fail. The code of the orchestrator tries again at " + moment(c.Until)}}
@@ -237,7 +237,7 @@ func (a advisor) onCode(c history.Cause) []Advice {
 	case c.Name != "": // it is unbound
 		worker := fmt.Sprintf("a worker that has the code of %s", history.WorkOf("", c.Name, c.Version))
 		if activity, isBuiltIn := builtin.Needs(c.Name); isBuiltIn {
-			worker = fmt.Sprintf("a Go worker that binds activity %q by its name", activity)
+			worker = fmt.Sprintf("a worker that binds activity %q by its name", activity)
 		}
 		return []Advice{
 			a.seeWorkers("Start " + worker + ". The work then continues by itself"),

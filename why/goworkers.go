@@ -37,6 +37,9 @@ func howGoWorkerIs(w *history.Worker) string {
 	if w.Go.Withdrawn {
 		return text + ", and its release is withdrawn."
 	}
+	if w.Go.Blocked {
+		return text + ", and takes no work, because the main loop of its program is blocked."
+	}
 	if w.Go.Stopping {
 		return text + ", and is stopping."
 	}
@@ -72,11 +75,11 @@ func (a advisor) onGoActivity(c history.Cause) (_ Advice, differs bool) {
 	case c.State == history.ActivityRunning && c.Reason != "" && c.Worker == "", codeOf(c) == reason.WorkerGrace:
 		text = "Wait: the worker has a short grace to connect again and claim the attempt. After that, the attempt is lost, and another worker gets the activity unless it is AtMostOnce"
 	case codeOf(c) == reason.NoLabels:
-		text = fmt.Sprintf("Start a worker that binds activity %q, with these labels (worker.WithLabels)", c.Target)
+		text = fmt.Sprintf("Start a worker that binds activity %q, with these labels (in Go: worker.WithLabels)", c.Target)
 	case c.State == history.ActivityUnbound:
 		text = fmt.Sprintf("Start a worker that binds activity %q. If an autoscaler should do that, check it", c.Target)
 	case c.State == history.ActivityQueued:
-		text = "Wait until other activities return; if they hang, give them a Timeout. Or start more workers, or let each run more (worker.WithActivities, worker.WithMemory)"
+		text = "Wait until other activities return; if they hang, give them a Timeout. Or start more workers, or let each run more (in Go: worker.WithActivities, worker.WithMemory)"
 	}
 	return a.seeWorkers(text), text != ""
 }

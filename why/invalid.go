@@ -29,6 +29,16 @@ func (a advisor) startAgain(f Facts) []string {
 	return a.command("start", []string{cmp.Or(f.Name, "NAME")}, "--id", string(a.id), "--replace", f.Status.String(), "--input", "JSON")
 }
 
+// onMisfit knows that the input of an activity comes from its caller.
+func (a advisor) onMisfit(c history.Cause) []Advice {
+	all := a.onReason(reason.Misfit, c)
+	if c.Kind != history.WaitsForActivity || c.Task == nil {
+		return all
+	}
+	rewind := a.command("rewind", []string{string(a.id)}, "--from", fmt.Sprint(*c.Task))
+	return append(all, Advice{"Or, if the orchestrator has passed a wrong input, deploy a repair of it. Then let it make the call again", rewind})
+}
+
 // readDropping is [reason.ReadDropping] for a parked instance, or an activity.
 func readDropping(c history.Cause) (missing string, inMessage bool) {
 	if c.Kind == history.WaitsForActivity {
@@ -49,6 +59,6 @@ func (a advisor) onSkippedEvent(c history.Cause) []Advice {
 	raise := a.command("raise", []string{string(a.id), c.Target}, "--data", "JSON")
 	return []Advice{
 		{"Send the event again, with data that fits its type", raise},
-		{Text: "If its data was right, first deploy a type that takes it: a field that may be missing or null needs omitempty or a pointer"},
+		{Text: "If its data was right, first deploy a type that takes it: a field that may be missing or null must be optional in that type"},
 	}
 }

@@ -125,8 +125,8 @@ func TestJobsFromTheCommandAndHTTP(t *testing.T) {
 // The worker binds only an activity. Preflight has nothing to check then.
 func TestJobWaitsForTheWorkerOfItsActivity(t *testing.T) {
 	n := startCommandNode(t, reprise.NewRegistry(), 0)
-	n.run(`start activity:mail.send --id j --input {"To":"ada"}`, cli.ExitOK, `no node or Go worker binds activity "mail.send"`)
-	if text := n.until("why j", `no running node or Go worker binds activity "mail.send"`); !strings.Contains(text, `Start a Go worker that binds activity "mail.send"`) {
+	n.run(`start activity:mail.send --id j --input {"To":"ada"}`, cli.ExitOK, `no node or worker binds activity "mail.send"`)
+	if text := n.until("why j", `no running node or worker binds activity "mail.send"`); !strings.Contains(text, `Start a worker that binds activity "mail.send"`) {
 		t.Errorf("the advice is wrong:\n%s", text)
 	}
 	ctx, stop := context.WithCancel(t.Context())

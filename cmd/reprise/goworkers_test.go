@@ -67,9 +67,9 @@ func TestGoWorkersAreShown(t *testing.T) {
 	for !strings.Contains(output("why p1"), "has been running") { // the leader may hear of it later than the worker
 		time.Sleep(10 * time.Millisecond)
 	}
-	hasWords(t, output("workers"), "painter n 1.7 ready", "1/8", "Go workers: 1 of release 1.7 with gpu=yes", "orchestrators: Paint@2; activities: brush")
+	hasWords(t, output("workers"), "painter n 1.7 ready", "1/8", "Workers: 1 of release 1.7 with gpu=yes", "orchestrators: Paint@2; activities: brush")
 	hasWords(t, output("workers -o json"), `"program": "1.7"`, `"state": "ready"`, `"gpu": "yes"`, `"Paint": [ "2" ]`, `"running": 1, "limit": 8`)
-	hasWords(t, output("now"), "Go workers: 1 of release 1.7 with gpu=yes")
+	hasWords(t, output("now"), "Workers: 1 of release 1.7 with gpu=yes")
 	hasWords(t, output("now -o json"), `"goWorkers": [ { "program": "1.7"`)
 	hasWords(t, output("why p1"), `on worker "painter"`, "release 1.7 and the labels gpu=yes")
 	hasWords(t, output("why p1 -o json"), `"onGoWorker": true, "worker": "painter"`)
@@ -86,7 +86,7 @@ func TestGoWorkersAreShown(t *testing.T) {
 	visitConsole(t, c, http.StatusOK, "act?action=canary", url.Values{"release": {"1.8"}, "percent": {"30"}})
 	for view, want := range map[string][]string{
 		"releases":       {"The canary 1.8 gets 30%", "No: it has open runs", "End the canary"},
-		"":               {"Go workers</a>: 1 of release 1.7 with gpu=yes"},
+		"":               {"Workers</a>: 1 of release 1.7 with gpu=yes"},
 		"code":           {"Release 1.7", "Labels gpu=yes", "<td>painter", "1 of 8", `<td>brush<td><a href="#workers">1 worker`},
 		"instance?id=p1": {`on worker "painter"`},
 	} {

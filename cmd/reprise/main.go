@@ -141,7 +141,7 @@ func rootCommand(p *cli.Program) *cobra.Command {
 		{"Try it on this machine:", []*cobra.Command{nodes.DevCommand(p), nodes.UpCommand(p), nodes.DemoCommand(p)}},
 		{"Single sign-on:", []*cobra.Command{nodes.LoginCommand(p), nodes.LogoutCommand(p)}},
 		{"A task hub at a glance:", []*cobra.Command{instances.NowCommand(p), instances.CodeCommand(p), instances.WorkersCommand(p)}},
-		{"Releases of Go workers:", []*cobra.Command{instances.ReleasesCommand(p), instances.CanaryCommand(p), instances.WithdrawCommand(p)}},
+		{"Releases of workers:", []*cobra.Command{instances.ReleasesCommand(p), instances.CanaryCommand(p), instances.WithdrawCommand(p)}},
 		{"Orchestrations:", append([]*cobra.Command{
 			instances.StartCommand(p), instances.WaitCommand(p), instances.WatchCommand(p), instances.TailCommand(p), instances.StatusCommand(p), instances.WhyCommand(p), instances.StackCommand(p), instances.HistoryCommand(p), instances.TimelineCommand(p), instances.ReproCommand(p),
 			instances.ListCommand(p), instances.CountCommand(p), instances.JobCommand(p), instances.BatchCommand(p), flow.ScheduleCommand(p),

@@ -84,7 +84,7 @@ func TestWorkers(t *testing.T) {
 	for _, line := range []string{"history s1", "history s1 --limit 9", "timeline s1"} {
 		has(output(cli.ExitOK, line), "fill")
 	}
-	has(output(cli.ExitRefused, "stack s1"), "only Go code can tell where it waits")
+	has(output(cli.ExitRefused, "stack s1"), "which cannot tell where it waits")
 	has(output(cli.ExitRefused, "fork s1 --event 3"), "runs on a worker")
 	has(output(cli.ExitRefused, "repro s1 --dir "+t.TempDir()), "runs on a worker")
 

@@ -171,6 +171,20 @@ func bindCancellations(r *reprise.Registry) {
 	bindScenario(r, "two-steps", func(o orchestration) (string, error) { return twoSteps(o, "a") })
 	bindScenario(r, "stubborn", func(o orchestration) (string, error) { return stubborn.Call(o, "a") })
 	bindScenario(r, "cleanup", func(o orchestration) (string, error) { return withCleanup(o, "a") })
+	bindScenario(r, "cleanup-after-wait", func(o orchestration) (string, error) { return "", waitWithCleanup(o) })
+	bindScenario(r, "cleanup-in-catch", func(o orchestration) (string, error) {
+		_, err := yes.Await(o)
+		if err != nil {
+			_, _ = undo.Call(o, "a")
+		}
+		return "", err
+	})
+	bindScenario(r, "cleanup-within", func(o orchestration) (string, error) {
+		if err := o.Within(time.Second, waitWithCleanup); !errors.Is(err, reprise.ErrTimeout) {
+			return "", err
+		}
+		return "late", nil
+	})
 	bindScenario(r, "shielded-cleanup", func(o orchestration) (string, error) { return withShieldedCleanup(o, "a") })
 	bindScenario(r, "ignored-cancellation", func(o orchestration) (string, error) {
 		if _, err := yes.Await(o); !errors.Is(err, reprise.ErrCanceled) {
@@ -258,4 +272,10 @@ func bindMessages(r *reprise.Registry) {
 		second, _, err := no.TryReceive(o)
 		return first + " " + second, err
 	})
+}
+
+func waitWithCleanup(o orchestration) error {
+	defer func() { _, _ = undo.Call(o, "a") }()
+	_, err := yes.Await(o)
+	return err
 }

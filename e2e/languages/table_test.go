@@ -140,6 +140,15 @@ var ruleScenarios = []scenario{
 		want: `Canceled canceled+outcome_unknown | check: the outcome of activity "work" is unknown; ` +
 			`the cleanup by activity "undo" was canceled before it had finished`,
 	}, {
+		name: "a cancellation refuses the cleanup after a wait", code: "cleanup-after-wait", drive: cancelDuring(),
+		want: `Canceled canceled | check: the cleanup by activity "undo" was canceled before it had finished`,
+	}, {
+		name: "a cancellation refuses the cleanup after an error", code: "cleanup-in-catch", drive: cancelDuring(),
+		want: `Canceled canceled | check: the cleanup by activity "undo" was canceled before it had finished`,
+	}, {
+		name: "a time limit refuses a cleanup", code: "cleanup-within", drive: func(p *play) { p.until("ExecutionCompleted") },
+		want: `Completed "late" | check: the cleanup by activity "undo" was canceled before it had finished`,
+	}, {
 		name: "a shielded cleanup runs", code: "shielded-cleanup", hold: "a", drive: cancelDuring("a"),
 		want: `Canceled canceled+outcome_unknown | effects: undo-a | check: the outcome of activity "work" is unknown`,
 	}, {

@@ -20,6 +20,7 @@ type Release struct {
 	Withheld []string
 	Workers  []history.Worker // by name
 	Stopping int
+	Blocked  int
 	// Limits and Running are sums, as in [history.Worker].
 	Limits, Running [history.WorkKinds]int
 }
@@ -54,8 +55,11 @@ func byAge(a, b history.Worker) int { return a.Connected.Compare(b.Connected) }
 
 func (r *Release) add(w history.Worker) {
 	r.Workers = append(r.Workers, w)
-	if w.Go.Stopping && !w.Go.Withdrawn {
+	switch State(w) {
+	case "stopping":
 		r.Stopping++
+	case "blocked":
+		r.Blocked++
 	}
 	for kind := range history.WorkKinds {
 		r.Limits[kind] += w.Limits[kind]
@@ -91,6 +95,9 @@ func (r *Release) String() string {
 	if r.Stopping > 0 {
 		fmt.Fprintf(&text, " (%d stopping)", r.Stopping)
 	}
+	if r.Blocked > 0 {
+		fmt.Fprintf(&text, " (%d blocked)", r.Blocked)
+	}
 	return text.String()
 }
 
@@ -118,6 +125,8 @@ func State(w history.Worker) string {
 	switch {
 	case w.Go.Withdrawn:
 		return "withdrawn"
+	case w.Go.Blocked:
+		return "blocked"
 	case w.Go.Stopping:
 		return "stopping"
 	case len(w.Go.Withheld) > 0:

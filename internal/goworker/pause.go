@@ -12,9 +12,9 @@ import (
 // Of returns the worker inside a *worker.Worker. Package worker sets it.
 var Of func(worker any) *Worker
 
-// Pause makes the worker take no new work until [Worker.Resume]. It keeps what it has. To nodes, it seems to stop.
+// Pause makes the worker take no new work until [Worker.Resume]. It keeps what it has, and its end still counts as a death.
 func (w *Worker) Pause() {
-	w.changeOffer(func(o *workerwire.Offer) { o.About.Stopping = true })
+	w.changeOffer(func(o *workerwire.Offer) { o.About.Stopping, o.About.Blocked = true, !w.stopping })
 }
 
 // Disconnect ends the connections until [Worker.Resume], so that the cluster gives the work to others.
@@ -32,7 +32,7 @@ func (w *Worker) Disconnect() {
 // Resume ends [Worker.Pause] and [Worker.Disconnect], but not a stop.
 func (w *Worker) Resume() {
 	w.changeOffer(func(o *workerwire.Offer) {
-		o.About.Stopping, w.done = w.stopping, w.done && w.stopping
+		o.About.Stopping, o.About.Blocked, w.done = w.stopping, false, w.done && w.stopping
 		if w.away != nil {
 			close(w.away)
 			w.away = nil

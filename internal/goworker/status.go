@@ -43,9 +43,11 @@ func (w *Worker) Connected() bool {
 // Serving returns why the worker does not take work for all its code; nil if it does.
 func (w *Worker) Serving() error {
 	w.mu.Lock()
-	stopping, unfit := w.offer.About.Stopping, w.unfit()
+	stopping, blocked, unfit := w.offer.About.Stopping, w.offer.About.Blocked, w.unfit()
 	w.mu.Unlock()
 	switch {
+	case blocked:
+		return errors.New("the main loop of the program is blocked")
 	case stopping:
 		return errors.New("the worker is stopping")
 	case !w.Connected():

@@ -44,7 +44,7 @@ func (w *Worker) work(ctx context.Context) (err error) {
 // stop takes no new work, and waits until the cluster has the outcome of the rest. It cuts off what still runs
 // after the grace. hopeless is closed if there will be no further connection.
 func (w *Worker) stop(hopeless <-chan struct{}) {
-	w.changeOffer(func(o *workerwire.Offer) { o.About.Stopping, w.stopping = true, true })
+	w.changeOffer(func(o *workerwire.Offer) { o.About.Stopping, o.About.Blocked, w.stopping = true, false, true })
 	close(w.attempts.stopping)
 	finished := func() bool {
 		running, results := w.attempts.unrecorded()

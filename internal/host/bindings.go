@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/schedule"
@@ -29,6 +30,7 @@ func (s *session) bind(b bindings, grace *span) (*reprise.Registry, error) {
 		opts = append(opts, reprise.WithGrace(grace.get()))
 	}
 	r := reprise.NewRegistry(opts...)
+	internalapi.AroundSetups(r, blameGuest)
 	var errs []error
 	note := func(kind, name string, err error) {
 		if err != nil {
@@ -103,17 +105,42 @@ type placement struct {
 
 func (p placement) inQueue() reprise.Place { return reprise.Place{Key: p.Key, Priority: p.Priority} }
 
-// place panics if the guest has no answer, which parks the run.
+// place panics if the guest has no answer, which parks the run; see [blameGuest].
 func (g *guest) place(question frame, input json.RawMessage) (p placement) {
 	question.body = input
 	_, idle := g.ask(question)
-	if idle.Err != nil {
-		panic(fmt.Sprintf("find the queue key and the tags of %q: %s", question.Name, bugText(idle)))
+	switch f := idle.Err; {
+	case f != nil && f.Unfit:
+		panic(&internalapi.Unfit{Err: errors.New(f.Message)})
+	case f != nil:
+		panic(&internalapi.Bug{Message: fmt.Sprintf("find the queue key and the tags of %q: %s", question.Name, f.Message), At: idle.At, Stack: f.Stack})
 	}
 	if err := decodeStrictly(idle.body, &p); err != nil {
-		panic(fmt.Sprintf("read the queue key and the tags of %q: %v", question.Name, err))
+		panic(&internalapi.Bug{Message: fmt.Sprintf("read the queue key and the tags of %q: %v", question.Name, err), At: idle.At})
 	}
 	return p
+}
+
+// blameGuest turns a panic of [guest.place] into what the same mistake gives in a step of the run.
+func blameGuest(o any, input string, compute func()) {
+	hosted := internalapi.Host(o)
+	code := hosted.Handle().(*engine.Handle).Guest()
+	code.Begin(nil)
+	var mistake any
+	func() {
+		defer func() { mistake = recover() }()
+		compute()
+	}()
+	switch m := mistake.(type) {
+	case nil:
+	case *internalapi.Unfit:
+		hosted.Park(input, m.Err)
+	case *internalapi.Bug:
+		code.MoveTo(engine.Source{At: m.At, Stack: m.Stack})
+		panic(m.Message)
+	default:
+		panic(m)
+	}
 }
 
 type activitySpec struct {
@@ -173,7 +200,7 @@ func bindActivityAs[Out any](g *guest, r *reprise.Registry, spec activitySpec, c
 			}
 			in, err := decode(payload)
 			if err != nil {
-				panic(err)
+				panic(&internalapi.Unfit{Err: errors.Unwrap(err)})
 			}
 			return g.place(frame{Op: "place", Kind: "activity", Name: spec.Name}, in).inQueue()
 		})

@@ -29,10 +29,9 @@ type block struct {
 	endEarly   func(error) // nil if the block has no work of its own to end
 	endsEarly  bool        // while that runs
 
-	ended     bool
-	continues bool // as new
-	output    json.RawMessage
-	err       error
+	ended  bool
+	output json.RawMessage
+	err    error
 }
 
 func (r *run) blockOf(id int) *block {
@@ -97,12 +96,6 @@ func (r *run) end(b *block, output json.RawMessage, err error) {
 			b.endsEarly = false
 		})
 	}
-}
-
-// continueAsNew ends a block, and then those around it, as the error of ContinueAsNew does in Go.
-func (r *run) continueAsNew(b *block, err error) {
-	b.continues = !b.ended
-	r.end(b, nil, err)
 }
 
 // openBlock returns the wait for the command "block".

@@ -32,11 +32,11 @@ func (s *step) carryOut(b *block, c frame) {
 	case "return":
 		s.end(b, c.body, s.errors.errorOf(c.Err))
 	case "continueAsNew":
-		if !s.block.ended {
-			b = s.block
+		if b.id != 0 {
+			panic("continueAsNew ends the run, and not a block in it")
 		}
 		self := reprise.NewOrchestrator[any, json.RawMessage](s.engine.Started().Name)
-		s.continueAsNew(b, self.ContinueAsNew(o, valueOfBody(c.body), reprise.NextVersion(c.Version)))
+		s.end(b, nil, self.ContinueAsNew(o, valueOfBody(c.body), reprise.NextVersion(c.Version)))
 	case "cancel":
 		if len(c.Of) == 0 {
 			o.Cancel(s.errors.errorOf(c.Err))

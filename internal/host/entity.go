@@ -46,14 +46,6 @@ func (g *guest) bindEntity(r *reprise.Registry, spec entitySpec) error {
 	return nil
 }
 
-// bugText has the source line in it. Outside of a run, the stack of a panic is that of the host.
-func bugText(idle frame) string {
-	if idle.At == "" {
-		return idle.Err.Message
-	}
-	return fmt.Sprintf("%s (at %s)", idle.Err.Message, idle.At)
-}
-
 func (g *guest) operate(e *reprise.EntityContext, t *target, state *json.RawMessage, input json.RawMessage) (any, error) {
 	question := frame{Op: "operate", Target: t, Now: e.Now().UnixMilli(), Info: operationInfo{e.NewID(), e.TaskHub()}, body: input}
 	if !isAbsent(*state) { // null is what an operation leaves that has set none
@@ -65,7 +57,7 @@ func (g *guest) operate(e *reprise.EntityContext, t *target, state *json.RawMess
 	case f.Unfit:
 		return nil, &internalapi.Unfit{State: idle.Kind == "state", Err: errors.New(f.Message)}
 	case f.Bug:
-		panic(bugText(idle))
+		panic(&internalapi.Bug{Message: f.Message, At: idle.At, Stack: f.Stack})
 	default:
 		return nil, f.asError(nil)
 	}
@@ -93,7 +85,7 @@ func sendFromEntity(e *reprise.EntityContext, c frame) error {
 	case c.Op == "detach" && c.Target != nil && c.Name == "":
 		opts, err := c.Target.childOptions()
 		if err != nil {
-			panic(fmt.Sprintf("start %q: %v", c.Target.Name, err))
+			panic(&internalapi.Bug{Message: fmt.Sprintf("start %q: %v", c.Target.Name, err), At: c.At})
 		}
 		d := anyOrchestrator(c.Target.Name)
 		if c.Target.Kind == "activity" {
@@ -102,5 +94,5 @@ func sendFromEntity(e *reprise.EntityContext, c frame) error {
 		_, err = d.StartDetached(e, value, opts...)
 		return err
 	}
-	panic(fmt.Sprintf("an operation of an entity cannot send this command %q", c.Op))
+	panic(&internalapi.Bug{Message: fmt.Sprintf("an operation of an entity cannot send this command %q", c.Op), At: c.At})
 }

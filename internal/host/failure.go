@@ -127,6 +127,9 @@ type codedError struct {
 
 func (e *codedError) Error() string { return e.plain.Error() }
 
+// Foreign implements [internalapi.ForeignError].
+func (*codedError) Foreign() {}
+
 // ErrorCode implements [reprise.CodedError].
 func (e *codedError) ErrorCode() string { return e.plain.ErrorCode() }
 
@@ -145,3 +148,6 @@ type wrappingError struct {
 func (e *wrappingError) Error() string { return e.message }
 
 func (e *wrappingError) Unwrap() []error { return e.causes }
+
+// Foreign implements [internalapi.ForeignError].
+func (*wrappingError) Foreign() {}

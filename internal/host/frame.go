@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // frame is one message in either direction. Each op uses a few of the fields.
@@ -102,23 +103,33 @@ func readFrame(in *bufio.Reader) (f frame, _ error) {
 		if _, err := io.CopyN(io.Discard, in, skipped); err != nil {
 			return f, err
 		}
-		f.body = tooLargeValue()
+		f.body = tooLargeValue(skipped)
 	}
 	f.bytes = emptyFrameBytes + int(header) + len(f.body)
 	return f, nil
 }
 
-// tooLargeValue stands for a body that the host does not even read. It is refused wherever that would be.
-func tooLargeValue() json.RawMessage {
+// tooLargeValue stands for a body that the host does not even read. It is refused wherever that would be, and begins
+// with the real size.
+func tooLargeValue(size int64) json.RawMessage {
 	text := bytes.Repeat([]byte("x"), history.MaxPayloadBytes+1)
-	text[0], text[len(text)-1] = '"', '"'
+	copy(text, fmt.Sprintf(tooLargeForm, size))
+	text[len(text)-1] = '"'
 	return text
 }
+
+const tooLargeForm = `"a value of %d bytes `
 
 // valueOfBody returns what to pass to package reprise, or to the client, for a body.
 func valueOfBody(body json.RawMessage) any {
 	if body == nil {
 		return reprise.None{}
+	}
+	if len(body) == history.MaxPayloadBytes+1 {
+		var size internalapi.TooLarge
+		if _, err := fmt.Sscanf(string(body[:64]), tooLargeForm, &size); err == nil {
+			return size
+		}
 	}
 	return body
 }

@@ -22,6 +22,8 @@ type guest struct {
 	keys *envelope.Keys
 	// relay, if set, gets the frames in place of out. A [testClock] sets it before the first talk.
 	relay func(frame)
+	// wake, if set, gives a run a turn that is broken at a line. It is set before the first talk.
+	wake func(id history.InstanceID, at string)
 
 	writers atomic.Int32 // that wait for writeMu, or have it
 	writeMu sync.Mutex   // guards out

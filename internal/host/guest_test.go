@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"strings"
@@ -76,7 +77,7 @@ func TestAHugeBodyIsOnlyTooLarge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := reprise.EncodePayload(reprise.JSON, "output", f.body); !errors.Is(err, reprise.ErrTooLarge) {
+	if _, err := reprise.EncodePayload(reprise.JSON, "output", valueOfBody(f.body)); !errors.Is(err, reprise.ErrTooLarge) || !strings.Contains(err.Error(), fmt.Sprint(size, " bytes")) {
 		t.Errorf("got %v", err)
 	}
 	if _, err := readFrame(in); err != io.EOF {

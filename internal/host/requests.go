@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // withClient makes the handler of a request that calls the cluster.
@@ -53,6 +54,7 @@ type startParams struct {
 	MessageID        *string             `json:"messageId"`
 	Event            string              `json:"event"`
 	Data             json.RawMessage     `json:"data"`
+	Handle           bool                `json:"handle"`
 }
 
 func startRun(r *request, c *client.Client, p startParams) (json.RawMessage, error) {
@@ -69,6 +71,9 @@ func startRun(r *request, c *client.Client, p startParams) (json.RawMessage, err
 	}
 	if err != nil {
 		return nil, err
+	}
+	if p.Handle {
+		return json.Marshal(runParams{h.ID(), internalapi.RunOf(h.Client())})
 	}
 	return json.Marshal(h.ID())
 }
@@ -106,14 +111,20 @@ func (p startParams) options() ([]client.StartOption, error) {
 
 type runParams struct {
 	ID reprise.InstanceID `json:"id"`
+	// Run is the first execution of the run that is meant; empty: whichever has the ID.
+	Run string `json:"run"`
+}
+
+func (p runParams) only(c *client.Client) *client.Client {
+	return internalapi.OnlyRun(c, p.Run).(*client.Client)
 }
 
 func awaitResult(r *request, c *client.Client, p runParams) (json.RawMessage, error) {
-	return client.Attach(c, anyOrchestrator(""), p.ID).Result(r.ctx)
+	return client.Attach(p.only(c), anyOrchestrator(""), p.ID).Result(r.ctx)
 }
 
 func readStatus(r *request, c *client.Client, p runParams) (json.RawMessage, error) {
-	status, err := c.Decrypted().Status(r.ctx, p.ID)
+	status, err := p.only(c).Decrypted().Status(r.ctx, p.ID)
 	if err != nil {
 		return nil, err
 	}

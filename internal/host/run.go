@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"strconv"
-	"strings"
-	"sync/atomic"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/engine"
@@ -38,8 +35,6 @@ type run struct {
 	// bugs counts the steps that a panic has cut short, and lastBug describes the newest. The run goes on after one only to fail.
 	bugs    int
 	lastBug reprise.PanicError
-	// broken is a bug that the guest has found between two facts. The goroutine that reads the frames sets it.
-	broken atomic.Pointer[frame]
 }
 
 // fact is a frame for the guest, with the names that a mistake in its handling needs.
@@ -64,7 +59,7 @@ func (g *guest) orchestrator(name, version string) func(*reprise.Orchestration, 
 			t.close()
 			go t.send(frame{Op: "drop"})
 		})
-		t.onBroken.Store(new(r.noteBroken))
+		t.onBroken.Store(new(g.breaker(r.engine.Guest(), o.InstanceID())))
 		hosted.CheckValues(r.messageFits)
 		root := &block{kind: "scope"}
 		err := r.runBlock(root, o, fact{
@@ -88,9 +83,6 @@ func (r *run) exchange(f fact) (commands []frame, idle frame) {
 		r.execution, f.Info = self.Execution, r.info()
 	}
 	commands, idle = r.talk.exchange(f.frame)
-	if r.broken.Load() != nil && !readOnly { // it may have crossed the fact
-		idle = *r.broken.Swap(nil)
-	}
 	switch {
 	case idle.Err == nil, f.Op == "handle" && !idle.Err.Bug:
 	case idle.Err.Unfit && f.what != "":
@@ -131,13 +123,6 @@ func (r *run) exchange(f fact) (commands []frame, idle frame) {
 	return commands, idle
 }
 
-// noteBroken runs beside the engine.
-func (r *run) noteBroken(f frame) {
-	f.Err = cmp.Or(f.Err, &failure{Message: "the orchestrator cannot go on"})
-	f.Err.Bug, f.Err.Unfit = true, false
-	r.broken.CompareAndSwap(nil, &f)
-}
-
 // runInfo is what the code can learn of its run.
 type runInfo struct {
 	InstanceID  history.InstanceID  `json:"instanceId"`
@@ -163,17 +148,10 @@ func (r *run) info() runInfo {
 }
 
 // messageFits asks the guest about an event, an update or a result from outside, before a wait or a handler gets it.
-func (r *run) messageFits(what string, value any) error {
-	for kind, prefix := range map[string]string{"event": "data of event ", "update": "input of update ", "activity": "output of activity "} {
-		quoted, ok := strings.CutPrefix(what, prefix)
-		name, err := strconv.Unquote(quoted)
-		if !ok || err != nil {
-			continue
-		}
-		_, idle := r.talk.guest.ask(frame{Op: "fits", Run: r.talk.number, Kind: kind, Name: name, body: *value.(*json.RawMessage)})
-		if idle.Err != nil && idle.Err.Unfit { // a bug comes again when the code gets the value, and parks the run there
-			return errors.New(idle.Err.Message)
-		}
+func (r *run) messageFits(m internalapi.Message, value any) error {
+	_, idle := r.talk.guest.ask(frame{Op: "fits", Run: r.talk.number, Kind: m.Kind, Name: m.Name, body: *value.(*json.RawMessage)})
+	if idle.Err != nil && idle.Err.Unfit { // a bug comes again when the code gets the value, and parks the run there
+		return errors.New(idle.Err.Message)
 	}
 	return nil
 }

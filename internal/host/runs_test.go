@@ -460,7 +460,7 @@ func TestGuestHasTheHistoryOfGo(t *testing.T) {
 			},
 			has: "result=[1]",
 		},
-		"the run continues as new from a saga": {
+		"the run continues as new": {
 			inGo: func(o orc, in raw) (_ raw, err error) {
 				if in != nil {
 					return in, nil
@@ -471,10 +471,7 @@ func TestGuestHasTheHistoryOfGo(t *testing.T) {
 				if p.input != nil {
 					return p.input, nil
 				}
-				return p.waitWith(frame{Op: "block", Kind: "saga"}, func(p puppetBlock) (raw, *failure) {
-					p.await(p.step("work", "release", 1))
-					return p.wait(frame{Op: "continueAsNew", body: one})
-				})
+				return p.wait(frame{Op: "continueAsNew", body: one})
 			},
 			has: "result=1",
 		},

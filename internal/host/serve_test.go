@@ -74,7 +74,7 @@ func TestTroubleIsRetriedAndAnAnswerIsNot(t *testing.T) {
 	if stored, err := node.Client().Status(t.Context(), "a"); err != nil || !stored.Input.Encrypted() {
 		t.Errorf("the cluster has %q, %v", stored.Input, err)
 	}
-	for _, shown := range []string{s.ask("status", `{"id": "a"}`, "").value(), s.ask("do", `{"name": "GetInstance"}`, `{"instanceId": "a"}`).value()} {
+	for _, shown := range []string{s.ask("status", `{"instanceId": "a"}`, "").value(), s.ask("do", `{"name": "GetInstance"}`, `{"instanceId": "a"}`).value()} {
 		if !strings.Contains(shown, `"input":"secret"`) {
 			t.Errorf("got %s", shown)
 		}
@@ -326,6 +326,7 @@ func TestABlockedGuestIsNotReadyAndGetsNoWork(t *testing.T) {
 	awaitAnswer(t, "503 Service Unavailable the main loop of the program has been blocked", func() string { return probe(health) })
 	awaitAnswer(t, "1 take no work", func() string { return describeWorkers(t, node.Client()) })
 	result := s.job("a", "work", "")
+	s.awaitText("GetInstance", `{"instanceId": "a"}`, "the main loop of their program is blocked")
 	s.block(false)
 	s.answer(s.next("attempt"), returnOf("1"))
 	result.gives("1")

@@ -52,6 +52,7 @@ type session struct {
 func newSession(g *guest, b backend, codec reprise.Codec, log *slog.Logger) *session {
 	g.keys, _ = envelope.Split(codec)
 	s := &session{guest: g, backend: b, codec: codec, log: log, pongs: make(chan struct{}, 1)}
+	g.wake = s.wake
 	s.handlers = map[string]func(*request) (json.RawMessage, error){
 		"serve": s.serve, "preflight": s.preflight,
 		"start": withClient(startRun), "result": withClient(awaitResult), "status": withClient(readStatus),

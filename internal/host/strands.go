@@ -139,22 +139,17 @@ func (r *run) help(b *block, w *wait) {
 	b.helpers--
 }
 
-// waitFor returns the fact that ends a wait. There is none for a block in which the run has continued as new: the block
-// around it ends, too. Nor is there one after a bug. The guest would go on from commands that were dropped, and a second panic
-// would interrupt the undo of a saga.
+// waitFor returns the fact that ends a wait. There is none after a bug. The guest would go on from commands that were
+// dropped, and a second panic would interrupt the undo of a saga.
 func (r *run) waitFor(w *wait) (_ fact, ok bool) {
 	r.moveTo(w.source)
 	value, err := w.do(w.block.o)
-	switch {
-	case w.bugs != r.bugs:
+	if w.bugs != r.bugs {
 		r.end(w.block, nil, new(r.lastBug))
-	case w.inner != nil && w.inner.continues:
-		r.continueAsNew(w.block, err)
-	default:
-		return fact{frame{Op: "resume", ID: w.id, Err: r.errors.failureOf(err), body: value}, w.source, w.what}, true
+		r.unanswered--
+		return fact{}, false
 	}
-	r.unanswered--
-	return fact{}, false
+	return fact{frame{Op: "resume", ID: w.id, Err: r.errors.failureOf(err), body: value}, w.source, w.what}, true
 }
 
 func (f fact) cancels() bool {

@@ -10,13 +10,28 @@ type Unfit struct {
 
 func (u *Unfit) Error() string { return u.Err.Error() }
 
+// Bug is the value of a panic that stands for an exception in another language, outside of an orchestrator's steps.
+type Bug struct {
+	Message string
+	At      string // "path/file.ts:12"; it may be empty
+	Stack   string
+}
+
+// ForeignError is an error of code in another language. The name of its Go type means nothing to people.
+type ForeignError interface{ Foreign() }
+
+// TooLarge stands for a value of so many bytes, which is more than any limit. Encoding it gives the usual error.
+type TooLarge int
+
+// Message names a value that comes from outside. Kind is "event", "update", or "activity" for its result.
+type Message struct{ Kind, Name string }
+
 // Hosted is what package host needs of a run, beside the API for users. Each o is a *reprise.Orchestration.
 type Hosted interface {
 	// Handle returns the *engine.Handle.
 	Handle() any
-	// CheckValues sets a further check for each message, and for a result from outside. what names the value, as in
-	// `data of event "approved"`.
-	CheckValues(fits func(what string, value any) error)
+	// CheckValues sets a further check for each message, and for a result from outside.
+	CheckValues(fits func(m Message, value any) error)
 	// Park lets the run wait for code that a stored value fits. It does not return.
 	Park(what string, misfit error)
 	// GoBeside is o.Go for a coroutine that was started with o. The new one is its sibling, so chains of them do not get deeper.
@@ -33,3 +48,13 @@ var Host func(orchestration any) Hosted
 
 // CheckStates sets a further check of preflight for the states of an entity that a *reprise.Registry binds.
 var CheckStates func(registry any, entity string, fits func(state any) error)
+
+// AroundSetups lets a *reprise.Registry call around when it computes the queue and the tags of a run. o is the
+// *reprise.Orchestration, input names its input, and compute does the work. Call it before the first binding.
+var AroundSetups func(registry any, around func(o any, input string, compute func()))
+
+// RunOf returns the first execution of the run that the *client.Client of a handle is for. OnlyRun returns such a client.
+var (
+	RunOf   func(client any) string
+	OnlyRun func(client any, run string) any
+)

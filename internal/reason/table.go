@@ -35,6 +35,7 @@ const (
 	NoActiveWorker  Code = "no-active-worker"
 	NoGoWorker      Code = "no-go-worker"
 	WorkersStopping Code = "workers-stopping"
+	WorkersBlocked  Code = "workers-blocked"
 	Withdrawn       Code = "release-withdrawn"
 	KeptForRelease  Code = "kept-for-release"
 	OtherVersions   Code = "other-versions"
@@ -165,7 +166,7 @@ var table = []row{
 	{code: OldWorker, within: LacksLocal, texts: []string{"*its %s needs a Go worker that was built with a newer release of Reprise"}, person: true,
 		advice: []Advice{{"Build a worker with the release of the nodes, and start it. The instance continues there by itself", "workers"}}},
 	{code: MemoryTooSmall, label: "memory", person: true, advice: []Advice{
-		{Text: "If a Go worker runs its code, restart that with more memory (GOMEMLIMIT, or the limit of its container). Otherwise restart the nodes with more (also --memory or Config.Memory). It then continues by itself"},
+		{Text: "If a worker runs its code, restart that with more memory (GOMEMLIMIT, or the limit of its container). Otherwise restart the nodes with more (also --memory or Config.Memory). It then continues by itself"},
 		{"Or end it. To avoid this, let the code keep less data in its variables, or continue as new", "terminate"},
 	}},
 	{code: EndsProcess, within: Stuck, texts: []string{"held, because it may end the process*"}, begins: "quarantined, because it may end the process", label: "ends-process", person: true},
@@ -179,7 +180,8 @@ var table = []row{
 		advice: []Advice{{Text: "Run a release whose type fits the value on at least one {host}. The work then continues by itself"}}},
 	{code: Unencoded, within: KeepsFailing, texts: []string{"its result cannot be encoded, and it waits for a retry or a result by hand"}, title: "%s has a result that cannot be encoded", person: true},
 	{code: SkippedEvent, title: "%s did not fit, and was skipped", person: true,
-		texts: []string{"the last one was skipped (%s); correct its data, or give a field that may be missing omitempty or a pointer, and send it again"}},
+		texts: []string{"the last one was skipped (%s); correct its data, or make a field that may be missing optional, and send it again",
+			"the last one was skipped (%s); correct its data, or give a field that may be missing omitempty or a pointer, and send it again"}},
 
 	{code: Withheld, within: Unbound, texts: []string{"*with code that has passed preflight"}, person: true},
 	{code: UnknownVersion, within: Unbound, passes: true, texts: []string{"no node binds the name: version *"}, begins: "version ", person: true},
@@ -192,6 +194,8 @@ var table = []row{
 	{code: NoActiveWorker, within: Unbound, passes: true, texts: []string{"no worker that takes work runs %s"}, workers: true, person: true},
 	{code: NoGoWorker, within: Unbound, texts: []string{"no worker that binds it is connected"}, workers: true, person: true, advice: startGoWorker},
 	{code: WorkersStopping, within: Unbound, texts: []string{"the workers that bind it are stopping"}, workers: true, person: true, advice: startGoWorker},
+	{code: WorkersBlocked, within: Unbound, texts: []string{"the workers that bind it take no work, because the main loop of their program is blocked"}, workers: true, person: true,
+		advice: []Advice{{"Wait until the program answers again, or start another worker. Move long computations and blocking calls to a thread", "workers"}}},
 	{code: Withdrawn, within: Unbound, texts: []string{"only workers of the withdrawn release %s bind it"}, workers: true, person: true,
 		advice: []Advice{{"Start a worker of another release", "workers"}, {"Or, if this one is good, let it take work again", "withdraw {subject} --undo"}}},
 	{code: KeptForRelease, within: Unbound, title: "%s waits for a canary or a withdrawn release", workers: true, person: true,

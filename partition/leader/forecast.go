@@ -129,7 +129,7 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 		found := findingsAbout(req.Found, rec)
 		o := partition.RewindOptions{Undone: req.Undone, Guard: req.Guard, Below: found.Below, WithParent: child != nil}
 		o.Followed = child != nil && child.Point != nil && child.Point.Followed
-		o.BelowRerunLevel = rd.cfg.formatLevel() < history.RerunLevel
+		o.BelowRerunLevel, o.Waits = rd.cfg.formatLevel() < history.RerunLevel, notedIn(rd.epoch)
 		o.Search = req.Search && !o.BelowRerunLevel
 		if anew {
 			f.Rewind, err = partition.ForecastAnew(counted, addr, rec, req.Action, o)

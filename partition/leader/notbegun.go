@@ -95,6 +95,11 @@ func hasNote(row *partition.Activity, epoch uint64) bool {
 	return row.Waits && sameEra(row.WaitedIn, epoch)
 }
 
+// notedIn is [hasNote] for a rewind.
+func notedIn(epoch uint64) func(*partition.Activity) bool {
+	return func(row *partition.Activity) bool { return hasNote(row, epoch) }
+}
+
 // needsNote reports whether the next leader would wrongly assume that an attempt may have acted.
 func (wn *waitNotes) needsNote(a *attempt) bool {
 	return !hasNote(a.row, wn.epoch) && !atMostOnce(a.row) && !a.row.MayHaveActed && !a.hasIntent() && wn.isUnsent(a)

@@ -94,7 +94,7 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 	if err := refuseLargeRewind(&ep.cfg.Memory, in.record); err != nil {
 		return err
 	}
-	o.BelowRerunLevel = ep.cfg.formatLevel() < history.RerunLevel
+	o.BelowRerunLevel, o.Waits = ep.cfg.formatLevel() < history.RerunLevel, notedIn(ep.epoch)
 	var err error
 	if o.Declared, err = ep.instances.declared.now(ep.base, workOfRun(in)); err != nil {
 		return err

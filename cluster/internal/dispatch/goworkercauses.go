@@ -104,6 +104,8 @@ func (ex *Explainer) whyNoGoWorker(work history.Work, c *history.Cause) {
 		setReason(c, "", reason.NoGoWorker)
 	case allWithdrawn(all):
 		setReason(c, "", reason.Withdrawn, all[0].Go.ShortProgram())
+	case len(taking) == 0 && slices.ContainsFunc(all, func(w history.Worker) bool { return w.Go.Blocked }):
+		setReason(c, "", reason.WorkersBlocked)
 	case len(taking) == 0:
 		setReason(c, "", reason.WorkersStopping)
 	case refused && len(versions) > 0 && !versions[work.Version]:

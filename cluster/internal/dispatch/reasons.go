@@ -59,7 +59,7 @@ func (ex *Explainer) withReason(work history.Work, c history.Cause, hints NameHi
 			r.Subject += fmt.Sprintf(" in version %q", work.Version)
 		}
 		if activity, isBuiltIn := builtin.Needs(work.Name); isBuiltIn {
-			c.Reason = fmt.Sprintf("no running node or Go worker binds activity %q", activity) + reason.Offer(ex.SimilarName(work, c, hints))
+			c.Reason = fmt.Sprintf("no running node or worker binds activity %q", activity) + reason.Offer(ex.SimilarName(work, c, hints))
 			return c
 		}
 	}

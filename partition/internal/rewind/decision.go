@@ -22,7 +22,7 @@ type Decision struct {
 	CanceledRow int64
 	askedRow    int64
 	awaited     bool   // the code waits for its outcome after it has asked it to end; see cancels.go
-	notBegun    bool   // it was canceled before it began
+	notBegun    bool   // it was canceled before it began; see also [Decision.MarkNotBegun]
 	unsent      bool   // see [Decision.MarkUnsent]
 	InputSum    uint64 // xxhash of its payload, if that is large
 	Tries       *Tries // of an activity; see joinTries
@@ -62,6 +62,9 @@ func (d *Decision) IsOpen(before int64) bool {
 
 // MarkUnsent notes that the step was new after an earlier rewind, and has ended while that held it back.
 func (d *Decision) MarkUnsent() { d.unsent, d.notBegun = true, true }
+
+// MarkNotBegun notes that no attempt of an open activity has called its function.
+func (d *Decision) MarkNotBegun() { d.notBegun = true }
 
 // IsNew reports whether such a step is new after this rewind, too. Otherwise the code gets its failure again.
 func (d *Decision) IsNew() bool { return d.unsent && !d.Settled }

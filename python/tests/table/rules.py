@@ -126,6 +126,36 @@ async def cleanup(o: Orchestration) -> str:
     return await with_cleanup(o, "a")
 
 
+@orchestrator("cleanup-after-wait")
+async def cleanup_after_wait(o: Orchestration) -> str:
+    return await wait_with_cleanup(o)
+
+
+async def wait_with_cleanup(o: Orchestration) -> str:
+    try:
+        return await yes.wait(o)
+    finally:
+        await undo.call(o, "a")
+
+
+@orchestrator("cleanup-in-catch")
+async def cleanup_in_catch(o: Orchestration) -> str:
+    try:
+        return await yes.wait(o)
+    except reprise.Error:
+        await undo.call(o, "a")
+        raise
+
+
+@orchestrator("cleanup-within")
+async def cleanup_within(o: Orchestration) -> str:
+    try:
+        async with o.within("1s"):
+            return await wait_with_cleanup(o)
+    except reprise.Timeout:
+        return "late"
+
+
 @orchestrator("shielded-cleanup")
 async def shielded_cleanup(o: Orchestration) -> str:
     return await with_shielded_cleanup(o, "a")

@@ -92,6 +92,34 @@ async function withShieldedCleanup(o: Orchestration, step: string): Promise<stri
 
 scenario("cleanup", (o) => withCleanup(o, "a"));
 
+async function waitWithCleanup(o: Orchestration): Promise<string> {
+  try {
+    return await Yes.wait(o);
+  } finally {
+    await Undo.call(o, "a");
+  }
+}
+
+scenario("cleanup-after-wait", waitWithCleanup);
+
+scenario("cleanup-in-catch", async (o) => {
+  try {
+    return await Yes.wait(o);
+  } catch (error) {
+    await Undo.call(o, "a");
+    throw error;
+  }
+});
+
+scenario("cleanup-within", async (o) => {
+  try {
+    return await o.within("1s", waitWithCleanup);
+  } catch (error) {
+    if (!(error instanceof TimedOut)) throw error;
+    return "late";
+  }
+});
+
 scenario("shielded-cleanup", (o) => withShieldedCleanup(o, "a"));
 
 async function inBranches(branch: (name: string) => Promise<unknown>): Promise<string> {

@@ -276,6 +276,7 @@ func (t *target) releaseFull(hub history.TaskHub) {
 var (
 	errWorkersLimited    = fmt.Errorf("%w on all workers that have room", leader.ErrLimited)
 	errGoWorkersStopping = fmt.Errorf("%w: the workers that bind it are stopping", leader.ErrNoNode)
+	errGoWorkersBlocked  = fmt.Errorf("%w: %s", leader.ErrNoNode, reason.WorkersBlocked.Text())
 )
 
 // goObstacle is [Dispatcher.Obstacle] for Go workers alone. Call with mu held.
@@ -292,6 +293,8 @@ func (d *Dispatcher) goObstacle(group goGroup, u slots.User, options *history.Ta
 			drained = append(drained, string(t.name))
 		case t.takesNoWork():
 			stopping = errWorkersStopping
+		case capacity == 0 && slices.ContainsFunc(group[t.name].all, func(w *history.Worker) bool { return w.Go.Blocked }):
+			stopping = errGoWorkersBlocked
 		case capacity == 0:
 			stopping = errGoWorkersStopping
 		case hubLimited:

@@ -206,7 +206,7 @@ func (g *Gateway) beginGrace(l *link, reason error) (wait func()) {
 			g.noteUnseen(l)
 		}
 		g.mu.Unlock()
-		g.loseLeases(l, expired && !byNode && !l.worker.Go.Stopping)
+		g.loseLeases(l, expired && !byNode && !l.worker.Go.PlansToStop())
 	}
 }
 

@@ -36,5 +36,5 @@ func (g *Gateway) died(l *link) bool {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !l.worker.Go.Stopping && g.cfg.Ctx.Err() == nil
+	return !l.worker.Go.PlansToStop() && g.cfg.Ctx.Err() == nil
 }

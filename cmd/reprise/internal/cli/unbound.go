@@ -63,7 +63,7 @@ func UnboundNote(nodes []client.Node, workers []history.Worker, name, waits stri
 		return fmt.Sprintf("%q is an activity, and no orchestration has that name; %s for one. To run the activity as a job, use the name %q", name, waits, meant)
 	}
 	if activity, isJob := builtin.ActivityOf(name); isJob {
-		return fmt.Sprintf("no node or Go worker binds activity %q%s; %s until you start one that does", activity, reason.Offer(meant), waits)
+		return fmt.Sprintf("no node or worker binds activity %q%s; %s until you start one that does", activity, reason.Offer(meant), waits)
 	}
 	return fmt.Sprintf("no node or worker has code for orchestration %q%s; %s until you start a worker that has it", name, reason.Offer(meant), waits)
 }

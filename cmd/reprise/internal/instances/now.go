@@ -55,7 +55,7 @@ While an upgrade of the cluster is not finished, a notice says that.`,
 		}
 		text := cli.Layout(overviewText(o))
 		if summary := fleet.Summary(workers); summary != "" {
-			text += cli.Sprintf("Go workers: %s\n", summary)
+			text += cli.Sprintf("Workers: %s\n", summary)
 		}
 		if notice != "" {
 			text += cli.Sprintf("\n%s\n", notice)

@@ -19,8 +19,8 @@ func ReleasesCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
 	cmd := &cobra.Command{
 		Use:   "releases",
-		Short: "Compare the releases of the Go workers, and show the canary",
-		Long: `Show each release of the Go workers of the task hub. OPEN counts the open runs that are
+		Short: "Compare the releases of the workers, and show the canary",
+		Long: `Show each release of the workers of the task hub. OPEN counts the open runs that are
 on it. FAILURES says how many of its newest runs have failed, are parked because of
 their code, or have a step that keeps failing. With a canary, only runs count that
 began since it got its share.
@@ -37,7 +37,7 @@ The row "(others)" sums up nodes, and releases whose workers have left and that 
 		case t.Output == "json":
 			return p.PrintJSON(r)
 		case len(r.All) == 0:
-			p.Note("the task hub has no Go workers")
+			p.Note("the task hub has no workers")
 			return nil
 		}
 		if warning := fleet.Misnamed(r); warning != "" {
@@ -67,8 +67,8 @@ func CanaryCommand(p *cli.Program) *cobra.Command {
 	var end, autoStop bool
 	cmd := &cobra.Command{
 		Use:   "canary {RELEASE PERCENT | --end}",
-		Short: "Give a release of the Go workers a share of the new runs",
-		Long: `Give a release of the Go workers a share of the new runs of the task hub, or change that
+		Short: "Give a release of the workers a share of the new runs",
+		Long: `Give a release of the workers a share of the new runs of the task hub, or change that
 share. RELEASE is the name that worker.WithProgram gives it, or else the one that
 "reprise releases" shows. Set the canary before you start its workers.
 

@@ -19,7 +19,7 @@ func StackCommand(p *cli.Program) *cobra.Command {
 		Short: "Show the lines of code at which an orchestration waits",
 		Long: `Show the lines of code at which an orchestration and its coroutines wait.
 
-A node or a Go worker with the code answers, as for a query. Nothing changes.
+A node or a worker with the code answers, as for a query. Nothing changes.
 Workers of other SDKs cannot answer.`,
 		Example: "  reprise stack order-42",
 		Args:    cli.OneID,

@@ -17,8 +17,8 @@ func WithdrawCommand(p *cli.Program) *cobra.Command {
 	var undo, move bool
 	cmd := &cobra.Command{
 		Use:   "withdraw RELEASE",
-		Short: "Take all work from a bad release of the Go workers",
-		Long: `Take all work from a release of the Go workers, also from those that connect later.
+		Short: "Take all work from a bad release of the workers",
+		Long: `Take all work from a release of the workers, also from those that connect later.
 Running attempts may finish.
 If it is the canary, it loses its share, and you can end or replace it at once.
 

@@ -22,13 +22,14 @@ func WorkersCommand(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "workers",
 		Short: "Show which workers are connected",
-		Long: `List the programs that run code of the task hub, in Go or with a Durable Task SDK.
+		Long: `List the programs that run code of the task hub, with a package of Reprise or with a Durable Task SDK.
 
 ORCHESTRATORS, ACTIVITIES and ENTITIES say how much work a worker has now, and how much
 it takes at a time. The names that it runs are shortened; --output json has all.
 
-Go workers are summed up by release and labels at the end. One that is "withholding"
-has names that have not passed preflight.
+Workers with a package of Reprise are summed up by release and labels at the end. One that
+is "withholding" has names that have not passed preflight. In one that is "blocked", the
+main loop of a program in TypeScript or Python does not answer.
 
 A worker of an SDK that has work and an old LAST ANSWER is frozen, or its activities
 take long. If it has disconnected, it is listed while it may still answer.`,
@@ -143,7 +144,7 @@ func printGoWorkers(p *cli.Program, releases []*fleet.Release) error {
 			}
 			cli.Printf(table, "%s\n", history.Shorten(cmp.Or(r.Labels, "-"), cli.ShownBytes))
 		}
-		sums += cli.Sprintf("\nGo workers: %s\n  Reprise     %s\n  Activities  %d/%d\n  Runs        %s\n", r.String(), cmp.Or(r.Reprise, "-"),
+		sums += cli.Sprintf("\nWorkers: %s\n  Reprise     %s\n  Activities  %d/%d\n  Runs        %s\n", r.String(), cmp.Or(r.Reprise, "-"),
 			r.Running[history.ActivityWork], r.Limits[history.ActivityWork], history.Shorten(r.Runs, 5*cli.ShownBytes))
 		for _, withheld := range r.Withheld {
 			sums += cli.Sprintf("  Withheld    %s\n", withheld)
