@@ -41,7 +41,7 @@ var ruleScenarios = []scenario{
 		name: "an error cancels a sibling", code: "one-of-two", hold: "a b", drive: endDuring("b", declines, "a"),
 		want: `Failed declined+outcome_unknown | check: the outcome of activity "work" is unknown`,
 	}, {
-		name: "a branch waits for an event at the return", code: "idle-branch", parksIn: []string{inTypeScript},
+		name: "a branch waits for an event at the return", code: "idle-branch", parksIn: []string{inTypeScript, inPython},
 		want: `Completed "a" | effects: a`,
 	}, {
 		name: "a branch waits for a step at the return", code: "busy-branch", hold: "a1", parksIn: []string{inTypeScript, inPython},

@@ -88,6 +88,13 @@ def test_a_fake_may_take_simulated_time() -> None:
         env.execute(slow.job())
 
 
+def test_the_sleep_of_an_attempt_takes_simulated_time() -> None:
+    slow = reprise.Activity[None, None]("slow", timeout="2h")
+    with Environment([slow.bind(lambda: reprise.attempt().sleep(HOUR))]) as env:
+        env.execute(slow.job())
+        assert env.now().hour == 1
+
+
 def test_a_stream_retracts_a_failed_attempt() -> None:
     tokens = reprise.Stream[str]("tokens")
 

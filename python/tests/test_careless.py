@@ -1,6 +1,8 @@
 """Each mistake parks the run before it has had an effect, and the message names its line."""
 
 import asyncio
+import contextlib
+import gc
 import inspect
 import re
 import socket
@@ -14,7 +16,7 @@ import pytest
 
 import reprise
 from reprise import Orchestration
-from shop import HOUR, Shop, approved, charge, flow, refund
+from shop import HOUR, Declined, Shop, approved, charge, flow, refund
 
 Code = Callable[[Orchestration], Awaitable[Any]]
 MISTAKES: list[Any] = []
@@ -49,16 +51,119 @@ async def forgotten_sleep(o: Orchestration) -> None:
 
 
 @parks("is_paid is never awaited")
+async def dropped_coroutine(o: Orchestration) -> None:
+    is_paid(o)  # type: ignore[unused-coroutine]  # here
+    await charge.call(o, 1)
+
+
+@parks("is_paid is used as a bool")
 async def forgotten_coroutine(o: Orchestration) -> None:
     if is_paid(o):  # type: ignore[truthy-bool, unused-ignore]  # here
         await charge.call(o, 1)
 
 
-@parks("paid is a call of is_paid that is not awaited")
+@parks("is_paid is used as a bool")
 async def forgotten_coroutine_in_a_variable(o: Orchestration) -> None:
     paid = is_paid(o)
-    if paid:
-        await charge.call(o, 1)  # here
+    await o.sleep(HOUR)
+    if paid:  # here
+        await charge.call(o, 1)
+
+
+@parks("is_paid is used as a bool")
+async def forgotten_coroutines_in_a_list(o: Orchestration) -> None:
+    paid = [is_paid(o) for _ in "ab"]
+    if all(paid):  # here
+        await charge.call(o, 1)
+
+
+@parks("is_paid is used as a bool")
+async def forgotten_coroutine_in_an_argument(o: Orchestration) -> None:
+    async def charge_if(paid: object) -> None:
+        if paid:  # here
+            await charge.call(o, 1)
+
+    await charge_if(is_paid(o))
+
+
+@parks("is_paid is never awaited")
+async def forgotten_coroutine_in_a_cycle(o: Orchestration) -> None:
+    state: dict[str, object] = {"paid": is_paid(o)}  # here
+    state["itself"] = state
+    gc.collect()
+    await o.sleep(HOUR)
+
+
+@parks("is_paid is never awaited")
+async def forgotten_coroutine_in_a_handler(o: Orchestration) -> None:
+    paid = is_paid(o)  # here
+    reprise.Query[None, str]("paid").handle(o, lambda: str(paid))
+
+
+@parks("asyncio.gather is never awaited")
+async def forgotten_gather(o: Orchestration) -> None:
+    asyncio.gather(charge.call(o, -1), is_paid(o))  # here
+    await charge.call(o, 1)
+
+
+@parks("asyncio.gather is used as a bool")
+async def gather_as_bool(o: Orchestration) -> None:
+    paid = asyncio.gather(is_paid(o))
+    if paid:  # here
+        await charge.call(o, 1)
+
+
+@parks("asyncio.gather is never awaited")
+async def forgotten_gather_that_fails(o: Orchestration) -> None:
+    _ = asyncio.gather(charge.call(o, -1))  # here
+    await o.sleep(HOUR)
+
+
+@parks("asyncio.shield is never awaited")
+async def forgotten_shield(o: Orchestration) -> None:
+    asyncio.shield(is_paid(o))  # here
+    await charge.call(o, 1)
+
+
+@parks("returns before this task has ended")
+async def forgotten_task_that_sleeps(o: Orchestration) -> None:
+    asyncio.create_task(o.sleep(HOUR))  # noqa: RUF006  # here
+
+
+@parks("KeyError; no step starts while that is handled")
+async def refund_for_a_bug(o: Orchestration) -> None:
+    try:
+        raise KeyError  # here
+    except Exception:
+        await refund.call(o, 1)
+
+
+@parks("leave the except block first")
+async def refunds_in_finally_for_a_bug(o: Orchestration) -> None:
+    async def give_back() -> None:
+        await refund.call(o, 1)
+
+    try:
+        raise KeyError  # here
+    finally:
+        await asyncio.gather(give_back())
+
+
+@parks("KeyError; Declined is raised from it")
+async def wrapped_bug(o: Orchestration) -> None:
+    async with o.saga() as saga:
+        saga.on_failure("the gift", lambda: refund.call(o, 1))
+        try:
+            raise KeyError  # here
+        except Exception as e:
+            raise Declined from e
+
+
+@parks("use o.sleep")
+async def real_sleep_that_is_tried_again(o: Orchestration) -> None:
+    while True:
+        with contextlib.suppress(Exception):
+            await asyncio.sleep(1)  # here
 
 
 @parks("used as a bool")
@@ -85,7 +190,7 @@ async def direct_call(o: Orchestration) -> None:
     mail()  # here
 
 
-@parks("still waits for this step")
+@parks("returns before this task has ended")
 async def forgotten_task(o: Orchestration) -> None:
     tasks: set[asyncio.Task[str]] = set()
     task = asyncio.create_task(charge.call(o, 1))  # here
@@ -181,6 +286,11 @@ async def file(o: Orchestration) -> None:
 
 @parks("use o.wait_until")
 async def waits_for_nothing(o: Orchestration) -> None:
+    await asyncio.Future()  # here
+
+
+@parks("deadlock")
+async def waits_for_an_event_that_nobody_sets(o: Orchestration) -> None:
     await asyncio.Event().wait()  # here
 
 

@@ -100,3 +100,15 @@ def test_only_a_write_must_know_all_fields_of_the_state() -> None:
     assert json.loads(earn._operate(question, b"0")[8:]) == {"op": "idle", "to": 1}
     failure = json.loads(earn._operate(question, b"1")[8:])["err"]
     assert failure["unfit"] and "'tier' would be lost" in failure["message"]
+
+
+def test_each_entity_gets_a_copy_of_the_initial_value() -> None:
+    log = reprise.Entity[list[int]]("log", initial=[0])
+
+    @log.operation("add")
+    def add(e: reprise.EntityContext[list[int]]) -> list[int]:
+        e.state.append(1)
+        return e.state
+
+    with Environment([log]) as env:
+        assert [env.call(log.key(key), add) for key in "ab"] == [[0, 1], [0, 1]]

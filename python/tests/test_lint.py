@@ -30,6 +30,10 @@ async def flow(o) -> None:
 async def part(o: "Orchestration") -> None:
     uuid.uuid4(), os.environ["A"]
     for x in set("ab"): pass
+    names = {"a", "b"}
+    for i, x in enumerate(names): pass
+    [x for x in names - {"a"}]
+    sorted(x for x in names), sorted(list(names)), len(names)
 """
 
 
@@ -39,7 +43,7 @@ def test_it_finds_mistakes_only_in_the_code_of_orchestrators() -> None:
         (21, "random.choice differs on replay; use o.random"),
         (25, "uuid.uuid4 differs on replay; use o.new_id"),
         (25, "os.environ differs on replay; read it in an activity"),
-        (26, "the order of a set differs between processes; use sorted"),
+        *((line, "the order of a set differs between processes; use sorted") for line in (26, 28, 29)),
     ]
 
 

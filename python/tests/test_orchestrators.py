@@ -303,6 +303,34 @@ def test_small_calls() -> None:
         assert (status["customStatus"], status["tags"]) == ({"step": 1}, {"b": "2"})
 
 
+def test_named_timers_recorded_and_a_wait_with_a_timeout() -> None:
+    async def code(o: Orchestration) -> Any:
+        await o.sleep(HOUR, name="pause")
+        absent = assert_type(await approved.wait(o, timeout=HOUR), bool | None)
+        return [absent, await reprise.Event[None]("go").wait(o, timeout=HOUR), await o.recorded(charge)]
+
+    with Shop(code) as shop:
+        started = shop.start(flow, send=(reprise.Event[None]("go"), None))
+        assert shop.result(started) == [None, True, False]
+        assert "pause" in str(shop.do("GetHistory", {"instanceId": started.id}))
+
+
+def test_failing_background_work_parks() -> None:
+    async def code(o: Orchestration) -> None:
+        o.background(lambda: charge.call(o, -1))
+        await o.sleep(HOUR)
+
+    with pytest.raises(reprise.CallError, match="no funds"):
+        run(code)
+
+
+def test_a_later_binding_replaces_an_earlier_one() -> None:
+    async def code(o: Orchestration) -> str:
+        return await charge.call(o, 1)
+
+    assert run(code, charge.bind(lambda: "fake")) == "fake"
+
+
 def test_versions() -> None:
     async def code(o: Orchestration) -> str:
         return o.version

@@ -1,15 +1,19 @@
 """The life of the host, of a worker, and of the runs in its memory."""
 
 import asyncio
+import contextlib
+import functools
 import gc
+import itertools
 import os
 import signal
 import threading
 import urllib.error
 import urllib.request
 import weakref
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
+from typing import NoReturn
 
 import pytest
 
@@ -82,11 +86,42 @@ def test_the_death_of_the_host_reaches_calls_and_the_worker(node: str) -> None:
         serving = asyncio.create_task(worker.serve())
         await asyncio.to_thread(worker.connected.wait)
         async with reprise.Client(addresses=[node]) as client:
-            for work in client.execute(fatal.job()), serving, client.status("x"):
+            for work in client.execute(fatal.job()), serving:
                 with pytest.raises(reprise.HostError, match="killed by signal 9"):
                     await work
+            with pytest.raises(reprise.CallError) as raised:  # the client has started another host
+                await client.status("x")
+            assert raised.value.code == "not-found"
 
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("caught", [False, True])
+def test_the_end_of_the_event_loop_is_no_result(node: str, caught: bool) -> None:
+    begun = threading.Event()
+    pay = reprise.Activity[None, str](f"crash {caught}", retry=reprise.Retry(1))
+
+    async def hang() -> str:
+        begun.set()
+        with contextlib.suppress(*[asyncio.CancelledError] * caught):
+            await asyncio.sleep(3600)
+        return "interrupted"
+
+    async def main(function: Callable[[], Awaitable[str]], until: Callable[[], object]) -> NoReturn:
+        worker = reprise.Worker([pay.bind(function)], addresses=[node])
+        _ = asyncio.create_task(worker.serve())  # noqa: RUF006
+        await asyncio.to_thread(worker.connected.wait)
+        raise RuntimeError(await asyncio.to_thread(until))
+
+    async def succeed() -> str:
+        return "paid"
+
+    with reprise.SyncClient(addresses=[node]) as client:
+        run = pay.job().handle(pay.name)
+        with pytest.raises(RuntimeError):
+            asyncio.run(main(hang, lambda: (client.start(pay.job(), id=run.id), begun.wait())))
+        with pytest.raises(RuntimeError, match="paid"):
+            asyncio.run(main(succeed, lambda: client.result(run)))
 
 
 @pytest.mark.parametrize("blocked", ["runs", "activities"])
@@ -148,8 +183,8 @@ def test_preflight_finds_a_changed_step(node: str) -> None:
         serving.cancel()
         with pytest.raises(asyncio.CancelledError):
             await serving
-        assert (await worker.check())["fits"]
-        report = await reprise.Worker([changing.bind(new)], addresses=[node]).check()
+        assert (await worker.preflight())["fits"]
+        report = await reprise.Worker([changing.bind(new)], addresses=[node]).preflight()
         assert not report["fits"] and "test_processes.py" in report["text"]
 
     asyncio.run(main())
@@ -187,6 +222,32 @@ def test_an_operator_lets_a_parked_run_fail(node: str) -> None:
         thread.join()
 
 
+def test_a_lock_that_runs_share_parks_the_one_that_waits(node: str) -> None:
+    shared = asyncio.Semaphore(1)
+
+    @reprise.orchestrator("sharing")
+    async def sharing(o: Orchestration) -> None:
+        o.set_tag("begun", "yes")
+        reprise.Update[None, None]("nothing").handle(o, lambda: None)  # without one, the host sees a deadlock
+        await shared.acquire()
+        await approved.wait(o)
+        shared.release()
+
+    worker = reprise.Worker([sharing], addresses=[node])
+    thread = threading.Thread(target=worker.run)
+    thread.start()
+    try:
+        worker.connected.wait()
+        with reprise.SyncClient(addresses=[node]) as client:
+            for id in "holds", "waits":
+                eventually(functools.partial(lambda run: client.status(run).get("tags"), client.start(sharing, id=id)))
+            client.raise_event("holds", approved, True)
+            eventually(lambda: "make those inside the run" in str(client.do("Why", {"instanceId": "waits"})))
+    finally:
+        worker.stop()
+        thread.join()
+
+
 def test_a_host_that_is_missing_or_of_another_release(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     with pytest.raises(reprise.HostError, match="adresses"):
         reprise.SyncClient(adresses=[])  # type: ignore[call-arg]
@@ -196,6 +257,22 @@ def test_a_host_that_is_missing_or_of_another_release(monkeypatch: pytest.Monkey
     monkeypatch.setenv("REPRISE_BINARY", os.fspath(tmp_path / "absent"))
     with pytest.raises(reprise.HostError, match="absent"):
         reprise.SyncClient()
+
+
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")  # Python reports the ignored exit
+def test_a_dropped_run_ends_although_it_catches_everything() -> None:
+    rounds = itertools.count()
+
+    async def code() -> None:
+        while next(rounds) < 1000:
+            with contextlib.suppress(BaseException):
+                await approved.wait(Orchestration(run))
+
+    run = Run(1, lambda frames: None)  # type: ignore[abstract]
+    run.step({"op": "run"}, b"", lambda: run.enter(Block(0), code, lambda _: b""))
+    run.drop()
+    gc.collect()
+    assert next(rounds) < 1000
 
 
 def test_a_dropped_run_is_freed_without_a_warning() -> None:
@@ -218,7 +295,7 @@ def test_a_dropped_run_is_freed_without_a_warning() -> None:
             await asyncio.gather(approved.wait(o), charge.call(o, 1), charge.start(o, 2))
 
     reprise._loop.watch()
-    run = Run(1)  # type: ignore[abstract]
+    run = Run(1, lambda frames: None)  # type: ignore[abstract]
     o = Orchestration(run)
     run.step({"op": "run"}, b"", lambda: run.enter(Block(0), lambda: code(o), lambda _: b""))  # noqa: F821
     assert b'"err"' not in run.step({"op": "enter", "id": 1}, b"")

@@ -4,14 +4,15 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from typing import Annotated, Any, Literal, NewType, NotRequired, TypedDict
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import pydantic
 import pytest
 
 import reprise
-from reprise._fields import INPUT, MESSAGE, RESULT, Reading
+from reprise._fields import INPUT, MESSAGE, RESULT, Reading, replayed
 from reprise._values import shape_of
+from reprise.testing import Environment
 
 
 class Color(enum.Enum):
@@ -71,6 +72,58 @@ class Login(pydantic.BaseModel):
     password: pydantic.SecretStr
 
 
+class Taxed(pydantic.BaseModel):
+    cents: Annotated[int, pydantic.AfterValidator(lambda cents: cents * 120 // 100)]
+
+
+@dataclass
+class WithFee:
+    cents: int
+
+    def __post_init__(self) -> None:
+        self.cents += 500
+
+
+@dataclass
+class Trimmed:
+    name: str
+
+    def __post_init__(self) -> None:
+        self.name = self.name.strip()
+
+
+class Discounted(pydantic.BaseModel):
+    discount: int = pydantic.Field(default=0, exclude=True)
+
+
+class Basket(pydantic.BaseModel):
+    items: list[Discounted]
+
+
+class Keyed(pydantic.BaseModel):
+    id: UUID = pydantic.Field(default_factory=uuid4)
+
+
+@dataclass
+class Numbered:
+    id: UUID = field(default_factory=uuid4)
+
+
+class Prepared(pydantic.BaseModel):
+    at: datetime
+    flags: tuple[bool, int]
+
+    @pydantic.model_validator(mode="before")
+    @classmethod
+    def prepare(cls, data: Any) -> Any:
+        return data
+
+
+class Aliased(pydantic.BaseModel):
+    order_id: str = pydantic.Field(default="", serialization_alias="orderId")
+    parts: "dict[str, list[Aliased]] | None" = None
+
+
 UserID = NewType("UserID", int)
 
 
@@ -96,6 +149,18 @@ UserID = NewType("UserID", int)
         (Tree, Tree([Tree()]), '{"children":[{"children":[]}]}'),
         (Renamed, Renamed(1), '{"amount":1}'),
         (Row, {"id": 1}, '{"id":1}'),
+        (Trimmed, Trimmed(" a"), '{"name":"a"}'),
+        (Discounted, Discounted(), "{}"),
+        (
+            Prepared,
+            Prepared(at=datetime(2030, 1, 2, tzinfo=UTC), flags=(False, 2)),
+            '{"at":"2030-01-02T00:00:00Z","flags":[false,2]}',
+        ),
+        (
+            Aliased,
+            Aliased(order_id="a", parts={"b": [Aliased(order_id="c")]}),
+            '{"orderId":"a","parts":{"b":[{"orderId":"c","parts":null}]}}',
+        ),
         (Order | Rush, Rush("a", 1, hours=2), '{"customer":"a","cents":1,"note":null,"hours":2}'),
         (reprise.Page[Renamed, int], reprise.Page([Renamed(1)], 2), '{"items":[{"amount":1}],"next":2}'),
         (
@@ -116,9 +181,9 @@ def test_a_value_survives(hint: Any, value: Any, stored: str) -> None:
     [
         (list[int], "null", INPUT, []),
         (Order, '{"Customer":"a","Cents":1}', INPUT, Order("a", 1)),
-        (Order, '{"customer":"a"}', INPUT, Order("a", 0)),
-        (Order, '{"customer":"a","cents":null}', INPUT, Order("a", 0)),
-        (Order, "{}", RESULT, Order("", 0)),
+        (Tree, "{}", replayed(INPUT), Tree()),
+        (Numbered, f'{{"id":"{UUID(int=1)}"}}', replayed(INPUT), Numbered(UUID(int=1))),
+        (Keyed, f'{{"id":"{UUID(int=1)}"}}', replayed(INPUT), Keyed(id=UUID(int=1))),
         (Order, '{"customer":"a","cents":1,"x":1}', MESSAGE, Order("a", 1)),
         (Order, '{"customer":"a","cents":1,"x":{"y":0}}', INPUT, Order("a", 1)),
         (Cart, '{"order":{"customer":"a","cents":1,"coupon":"x"}}', INPUT, Cart(Order("a", 1))),
@@ -150,7 +215,13 @@ def test_extra_and_missing_fields_that_fit(hint: Any, stored: str, how: Reading,
         (Order, '{"customer":"a","cent":1}', RESULT, "unknown field 'cent', and lacks 'cents'"),
         (Tree, '{"x":1}', RESULT, "unknown field 'x'"),
         (Cart, '{"order":{"customer":"a","cents":1,"x":1}}', INPUT, "order: the field 'x' would be lost"),
-        (Painted, '{"name":"a"}', RESULT, "color: it is missing"),
+        (Painted, '{"name":"a"}', RESULT, "lacks the field 'color'"),
+        (Order, '{"customer":"a"}', INPUT, "lacks the field 'cents'"),
+        (Order, '{"customer":"a","cents":null}', INPUT, "lacks the field 'cents'"),
+        (Order, "{}", RESULT, "lacks the field 'customer'"),
+        (Keyed, "{}", replayed(INPUT), "id: Keyed gets another value here at each reading"),
+        (list[Numbered], "[{}]", replayed(RESULT), "id: Numbered gets another value"),
+        (Prepared, '{"at":"2030-01-02T00:00:00Z","flags":["false",2]}', RESULT, "another type"),
         (Line, '{"price":1,"paid":"false"}', RESULT, "paid: Input should be a valid boolean"),
         (Invoice, '{"lines":[{"price":1,"x":1}]}', INPUT, "'x' would be lost"),
     ],
@@ -183,12 +254,37 @@ def _loop() -> list[Any]:
         (Row, {"id": 1, "x": 2}, "no field 'x'"),
         (Row, {}, "id: it is missing"),
         (Line, Line(price=math.nan), "not a number"),
+        (Taxed, Taxed(cents=1000), "cents: Taxed would arrive with another value"),
+        (Any, [WithFee(1000)], "cents: WithFee would arrive with another value"),
+        (Basket, Basket(items=[Discounted(discount=30)]), "items.0.discount: Basket would arrive"),
         (Login, Login(password=pydantic.SecretStr("a")), "stars"),
     ],
 )
 def test_a_value_that_cannot_be_stored(hint: Any, value: Any, reason: str) -> None:
     with pytest.raises(reprise.Unfit, match=reason):
         shape_of(hint).dump(value)
+
+
+def test_a_time_in_the_future_cannot_be_stored() -> None:
+    class Bid(pydantic.BaseModel):
+        until: pydantic.FutureDatetime
+
+    with pytest.raises(TypeError, match="use AwareDatetime"):
+        reprise.Event[Bid]("bid")
+
+
+def test_only_an_orchestrator_refuses_a_default_that_varies() -> None:
+    @reprise.activity("key")
+    def key(input: Keyed) -> int:
+        return input.id.version or 0
+
+    @reprise.orchestrator("keyed")
+    async def keyed(o: reprise.Orchestration, input: Keyed) -> None: ...
+
+    with Environment([key, keyed]) as env:
+        assert env.execute(reprise.Activity[Any, int]("key").job(), {}) == 4
+        with pytest.raises(reprise.CallError, match="at each reading"):
+            env.execute(reprise.Orchestrator[Any, None]("keyed"), {})
 
 
 def test_a_declaration_needs_types() -> None:
@@ -207,5 +303,7 @@ def test_a_declaration_needs_types() -> None:
         reprise.Event("approved")
     with pytest.raises(TypeError, match=r'@reprise.activity\("bare"\)'):
         reprise.activity(bare)  # type: ignore[arg-type]
+    with pytest.raises(TypeError, match="no option 'retries'; use one of retry, timeout, heartbeat_timeout"):
+        reprise.Activity[int, int]("a", retries=3)  # type: ignore[call-arg]
     with pytest.raises(TypeError, match="a duration is a timedelta"):
         reprise.Activity[int, int]("a", timeout=30)  # type: ignore[arg-type]

@@ -10,9 +10,10 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._connection import Connection, Header, call_in, pack
-from ._errors import Canceled, Failure, describe, error_of, failure_of, stack_of
+from ._errors import CallError, Canceled, Error, Failure, describe, error_of, failure_of, stack_of
 from ._fields import INPUT, RESULT, Unfit
 from ._loop import refuse_in_orchestrator
+from ._options import duration
 from ._run import unfit
 from ._shapes import to_json
 from ._typed import dump
@@ -65,7 +66,7 @@ class Attempt:
     @property
     def step_key(self) -> str:
         """In an undo, the idempotency key of the step that it takes back."""
-        return str(self._info.get("stepKey", ""))
+        return str(self._use("key", "stepKey") or "")
 
     def progress(self, hint: type[T]) -> T | None:
         """Returns the value of an earlier attempt's last heartbeat."""
@@ -93,8 +94,18 @@ class Attempt:
 
     def sleep(self, wait: timedelta) -> None:
         """Blocks a plain activity like time.sleep, but raises Canceled as soon as it is canceled."""
-        with self._changed:
-            self._changed.wait_for(lambda: self.canceled, wait.total_seconds())
+        if self._connection.simulated:
+            from ._client import finish
+
+            self.check()
+            try:
+                finish(self.sync_client._ask("sleep", {"duration": duration(wait)}))
+            except (CallError, Error):  # the attempt's end has cut it short, and its abort follows
+                with self._changed:
+                    self._changed.wait_for(lambda: self.canceled)
+        else:
+            with self._changed:
+                self._changed.wait_for(lambda: self.canceled, wait.total_seconds())
         self.check()
 
     @property
@@ -160,6 +171,8 @@ class Attempts:
         self._tasks: set[asyncio.Task[None]] = set()
         self._threads = _Threads()
         self._returns: list[bytes] = []  # of async activities; only the event loop uses it
+        # Only the end of the event loop cancels this task, as when asyncio.run's main function has raised.
+        self._canary = loop.create_task(asyncio.Event().wait(), name="reprise")
 
     def take(self, header: Header, body: bytes) -> bool:
         """Handles the frame if it is one of an attempt."""
@@ -186,6 +199,7 @@ class Attempts:
         for a in list(self._open.values()):
             a._take({"op": "abort", "err": {"message": "the worker has stopped"}})
         self._threads.close()
+        self._canary.cancel()
 
     def _run_plain(self, a: Attempt, activity: "Activity[Any, Any]", body: bytes) -> None:
         try:
@@ -204,18 +218,25 @@ class Attempts:
                 a._on_abort = lambda: call_in(self._loop, task.cancel)
                 if a.canceled:
                     a._on_abort()
+            result = error = None
             try:
                 result = await (_call(activity, body) if begun is None else begun)
-            except GeneratorExit:
+            except (GeneratorExit, KeyboardInterrupt):
                 raise
             except BaseException as e:
-                self._finish(a, activity, None, e)
-            else:
-                self._finish(a, activity, result, None)
+                error = e
+            unasked = isinstance(error, asyncio.CancelledError) and task.cancelling() and not a.canceled
+            if not unasked and not self._canary.cancelling():
+                self._finish(a, activity, result, error)
+
+        def ended(_: object) -> None:
+            self._tasks.discard(task)
+            if a._last_frame is None:  # the program is ending, which is no result: another worker gets the attempt
+                self._connection.close(f"the program has canceled the task of the activity {activity.name}")
 
         task = self._loop.create_task(run(), name=f"activity {activity.name}", context=context)
         self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(ended)
 
     def _finish(self, a: Attempt, activity: "Activity[Any, Any]", result: Any, error: BaseException | None) -> None:
         header: Header = {"op": "return", "to": a._to}

@@ -79,6 +79,24 @@ class Bindings:
         return digest.hexdigest()
 
 
+def last_of_each(code: Iterable[Binding]) -> list[Binding]:
+    """Lets a later activity, orchestrator or operation replace an earlier one of its name."""
+    last: dict[object, Binding] = {}
+    for binding in code:
+        parts: list[Binding] = [*binding._operations] if isinstance(binding, Entity) else []
+        for each in parts or [binding]:
+            match each:
+                case Activity():
+                    last[Activity, each.name] = each
+                case Orchestrator():
+                    last[Orchestrator, each.name, each.version] = each
+                case Operation():
+                    last[Operation, each.entity.name, each.name] = each
+                case _:
+                    last[id(each)] = each
+    return list(last.values())
+
+
 def _put(table: dict[Any, Any], key: object, binding: Any) -> None:
     if binding._function is None:
         raise TypeError(f"{binding.name} has no function; give the worker the result of its method bind")

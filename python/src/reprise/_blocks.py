@@ -32,6 +32,7 @@ class _Awaitable:
 class Scope(_Durable):
     """A part of the code, for `async with`. The steps and tasks that begin inside belong to it, and end with it."""
 
+    __hash__ = object.__hash__
     _block: Block
     _token: contextvars.Token[Block]
 
@@ -50,6 +51,7 @@ class Scope(_Durable):
     def cancel(self) -> None:
         """Cancels the scope. Its waits and new steps raise Canceled."""
         self._run.command("cancel", **{"in": self._block.id})
+        self._block.canceled = True
 
     def _enter(self) -> Generator[Any, None, Self]:
         run = self._run
@@ -71,7 +73,9 @@ class Scope(_Durable):
         if interrupted:
             run.cancel_at_next_wait()
         outer = BLOCK.get()
-        self._block = Block(pending.id, outer, pending.id if self._kind == "critical" else outer.section)
+        self._block = Block(
+            pending.id, outer, pending.id if self._kind == "critical" else outer.section, run.to_await.step
+        )
         self._token = BLOCK.set(self._block)
         return self
 
@@ -149,10 +153,10 @@ class Saga(Scope):
 
 
 def enter_later(run: Run, id: int, function: Callable[[], Awaitable[object]]) -> None:
-    """Runs a function as a block when the host says so."""
+    """Runs a function as a block when the host says so. It answers for its own tasks."""
     outer = BLOCK.get()
 
     def enter(fact: Header, body: bytes) -> None:
-        run.enter(Block(id, outer, outer.section), function, lambda value: b"")
+        run.enter(Block(id, None, outer.section), function, lambda value: b"")
 
     run.functions[id] = enter

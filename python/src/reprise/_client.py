@@ -3,6 +3,7 @@
 import functools
 import io
 import json
+import threading
 import weakref
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Mapping
 from datetime import datetime
@@ -13,7 +14,7 @@ from ._entities import EntityRef, Operation
 from ._fields import RESULT, Unfit
 from ._loop import refuse_in_orchestrator
 from ._messages import Event, Item, Query, Retraction, Stream, Update
-from ._options import Settings, StartOptions, wire
+from ._options import Settings, StartOptions, check_names, wire
 from ._shapes import Blob, Shape, from_json
 from ._steps import Handle, Orchestrator
 from ._typed import NO_INPUT
@@ -31,9 +32,14 @@ _BLOB_PIECE_BYTES = 256 << 10
 class _Connected:
     _blocking = False
     _attempt = 0
+    _settings: Settings | None = None  # while the client has a host of its own
 
     def __init__(self, **settings: Unpack[Settings]) -> None:
         refuse_in_orchestrator("an orchestrator cannot use a client; do that in an activity")
+        self._settings, self._replacing = settings, threading.Lock()
+        self._connect(settings)
+
+    def _connect(self, settings: Settings) -> None:
         self._connection = Connection(settings)
         self._close: Callable[[], object] = weakref.finalize(self, self._connection.close)
 
@@ -45,10 +51,16 @@ class _Connected:
 
     def close(self) -> None:
         """Ends the client's host. Open calls raise HostError."""
+        self._settings = None
         self._close()
 
     def _request(self, name: str, params: Mapping[str, Any], body: bytes = b"") -> Request:
         refuse_in_orchestrator("an orchestrator cannot use a client; do that in an activity")
+        if self._connection.reason and (settings := self._settings) is not None:
+            with self._replacing:
+                if self._connection.reason:  # the host has died, or belongs to the parent process
+                    self._close()
+                    self._connect(settings)
         header = {"name": name, "params": wire(params), "attempt": self._attempt}
         return Request(self._connection, self._blocking, header, body)
 
@@ -88,6 +100,7 @@ class Client(_Connected):
         **options: Unpack[StartOptions],
     ) -> Handle[Out]:
         """Returns when the start is stored. The run gets the event in `send`, also if it exists already."""
+        check_names(options, StartOptions)
         params: dict[str, Any] = {"name": orchestrator.name, "version": orchestrator.version, **options}
         if send:
             params |= {"event": send[0].name, "data": from_json(send[0]._dump(send[1]))}

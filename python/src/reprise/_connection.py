@@ -55,6 +55,7 @@ class Connection:
 
     def __init__(self, settings: Mapping[str, Any]) -> None:
         self.serve: Callable[[Header, bytes], None] = lambda header, body: None
+        self.simulated = bool(settings.get("test"))  # its time is
         self._numbers = itertools.count(-1, -1)
         self._write_lock = threading.Lock()
         self._lock = threading.Lock()  # guards the two fields below
@@ -117,9 +118,9 @@ class Connection:
     def forget(self, number: int) -> None:
         self._requests.pop(number, None)
 
-    def close(self) -> None:
+    def close(self, reason: str = "the connection to the host is closed") -> None:
         """Ends the host at once."""
-        self.reason = self.reason or "the connection to the host is closed"
+        self.reason = self.reason or reason
         if self not in _open:
             return
         if self._write_lock.acquire(timeout=5):

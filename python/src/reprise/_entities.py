@@ -58,11 +58,12 @@ class _OperationDecorator(Protocol[State]):
 
 
 class Entity(Typed, Generic[State]):
-    """A kind of entity: `account = Entity[int]("account")`. A new one has the zero value, or what `initial` returns."""
+    """A kind of entity: `account = Entity[int]("account")`. A new one has the zero value, or `initial`."""
 
-    def __init__(self, name: str, *, initial: Callable[[], State] | None = None) -> None:
+    def __init__(self, name: str, *, initial: Callable[[], State] | State | None = None) -> None:
         (self._state,) = self._declare(name, "State")
-        self._initial = initial or self._state.zero
+        first = self._state.zero if initial is None else initial
+        self._initial: Callable[[], Any] = first if callable(first) else lambda: copy.deepcopy(first)
         self._operations: list[Operation[State, Any, Any]] = []
         try:
             self._state.dump(self._initial())
@@ -134,7 +135,7 @@ class Operation(Typed, Generic[State, In, Out]):
         run = run_of(o)
         run.check_current()
         id = run.command("start", self._dump(input), target=self._target(entity), section=BLOCK.get().section)
-        return Future(run, id, f"the result of {self.name}", self._output, is_step=True)
+        return Future(run, id, f"the result of {self.name}", self._output)
 
     def on(self, entity: EntityRef[State]) -> "Step[In, Out]":
         """Returns the operation on one entity as a step or an undo for a saga."""

@@ -55,7 +55,7 @@ class Canceled(Error, code="reprise.canceled"):
     """The run, the scope, the step or the attempt was canceled."""
 
 
-class Timeout(Error, code="reprise.timeout"):
+class Timeout(Error, TimeoutError, code="reprise.timeout"):
     """A time limit has passed."""
 
 
@@ -122,11 +122,19 @@ class NonRetryable(Error):
 
 
 class RetryAfter(Error):
-    """Delays the next attempt of an activity. With `hold_all`, all who share its limiter wait."""
+    """Delays the next attempt of an activity."""
 
-    def __init__(self, wait: Duration, message: str = "try again later", *, hold_all: bool = False) -> None:
+    _mark = "retryAfter"
+
+    def __init__(self, wait: Duration, message: str = "try again later") -> None:
         super().__init__(message)
-        self._marks = {"holdAll" if hold_all else "retryAfter": duration(wait)}
+        self._marks = {self._mark: duration(wait)}
+
+
+class HoldAll(RetryAfter):
+    """Is like RetryAfter, but all who share the activity's limiter wait."""
+
+    _mark = "holdAll"
 
 
 class CallError(Exception):
@@ -162,11 +170,13 @@ def error_of(failure: Failure, run: int = 0) -> Error:
     if status := failure.get("status"):
         own = {"Canceled": Canceled, "Terminated": Terminated}.get(status)
         classes += [own, Ended] if own and own not in classes else [Ended]
-    error = Exception.__new__(_joined(tuple(classes)), failure.get("message", ""))
+    joined = _joined(tuple(classes))
+    error = cast(Any, OSError if issubclass(joined, OSError) else Exception).__new__(joined)
+    error.args = (failure.get("message", ""),)
     vars(error).update(fields, _failure=failure, _run=run, code=code)
     if stack := failure.get("stack"):
         error.add_note(stack)
-    return error
+    return cast(Error, error)
 
 
 def call_error_of(failure: Failure, attempt: int) -> Exception:
@@ -205,6 +215,25 @@ def is_answer(error: BaseException) -> bool:
     if isinstance(error, BaseExceptionGroup):
         return all(is_answer(e) for e in error.exceptions)
     return any(isinstance(e, Error) and (e._failure is not None or bool(e.code)) for e in _chain(error))
+
+
+_MISTAKES = (
+    ArithmeticError,
+    AssertionError,
+    AttributeError,
+    ImportError,
+    LookupError,
+    NameError,
+    RuntimeError,
+    TypeError,
+    Unfit,
+)
+
+
+def mistake_in(error: BaseException) -> BaseException | None:
+    """Returns the error's first cause if that is a programming error."""
+    *_, cause = _chain(error)
+    return cause if isinstance(cause, _MISTAKES) and not isinstance(cause, Error) else None
 
 
 def failure_of(error: BaseException, run: int = 0) -> Failure:

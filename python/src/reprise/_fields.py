@@ -1,5 +1,6 @@
-"""The rules for extra and missing fields, as docs/reference/fields.md has them."""
+"""The rules for extra fields, as docs/reference/fields.md has them. A field without a default is required."""
 
+import functools
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
@@ -45,8 +46,8 @@ class Reading:
     """Says what a value is read for, because that decides which fields it may have or lack."""
 
     whole: bool = False  # it is passed on or stored again, so it must lose no field
-    outside: bool = False  # it is a message, so {} is probably a mistake
     exact: bool = False  # a union looks for its best member
+    replayed: bool = False  # an orchestrator gets it, so each reading must give the same
     ignored: frozenset[str] = frozenset()
 
     def inside(self, cls: type) -> "Reading":
@@ -65,14 +66,26 @@ class Reading:
         if self.whole and (lost := [k for k in counted if not _empty(data[k])]):
             raise Unfit(f"the field {lost[0]!r} would be lost; add it to the type, or list it in @reprise.ignore")
         if missing:
-            nothing = all(value is None for key, value in data.items() if key not in extra)
-            if self.exact or (nothing and (data or self.outside)):
-                raise Unfit(f"it lacks the field {missing[0]!r}")
+            raise Unfit(f"it lacks the field {missing[0]!r}; give that a default if it may be left out")
 
 
 INPUT = Reading(whole=True)
-RESULT = Reading()
-MESSAGE = Reading(outside=True)
+RESULT = MESSAGE = Reading()
+
+
+@functools.cache
+def replayed(how: Reading) -> Reading:
+    return replace(how, replayed=True)
+
+
+def changes(cls: type, field: str) -> Unfit:
+    advice = "a validator, __post_init__ or exclude must keep a value that is stored and read again"
+    return Unfit(f"{cls.__name__} would arrive with another value here; {advice}").at(field)
+
+
+def varies(cls: type, field: str) -> Unfit:
+    advice = "send the value, because a default such as uuid4 or now would differ on replay"
+    return Unfit(f"{cls.__name__} gets another value here at each reading; {advice}").at(field)
 
 
 def _empty(value: Any) -> bool:

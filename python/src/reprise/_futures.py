@@ -19,6 +19,7 @@ Wait: TypeAlias = Coroutine[Any, Any, T]
 class _Durable:
     __slots__ = ()
     _run: Run
+    _id: int
 
     def __bool__(self) -> NoReturn:
         self._run.refuse("a future or a call is used as a bool; add await")
@@ -28,7 +29,8 @@ class _Durable:
             self._run.refuse("a future or a call is compared with a value; add await")
         return self is other
 
-    __hash__ = object.__hash__
+    def __hash__(self) -> int:
+        return self._id + (1 << 40)  # it is the same on replay, and unlike that of a task
 
     def add_done_callback(self, callback: Callable[..., object], **_: object) -> NoReturn:
         refuse_callback(self._run, callback)
@@ -38,13 +40,10 @@ class _Durable:
 class Future(_Durable, Generic[T_co]):
     """A result that will arrive later. Await it, or pass it to `o.race`, `o.first`, `o.all` or `o.with_timeout`."""
 
-    __slots__ = ("_how", "_id", "_pending", "_run", "_shape", "_step_at", "_what")
+    __slots__ = ("_how", "_id", "_pending", "_run", "_shape", "_what")
 
-    def __init__(
-        self, run: Run, id: int, what: str, shape: Shape, how: Reading = RESULT, is_step: bool = False
-    ) -> None:
+    def __init__(self, run: Run, id: int, what: str, shape: Shape, how: Reading = RESULT) -> None:
         self._run, self._id, self._what, self._shape, self._how = run, id, what, shape, how
-        self._step_at = user_line() if is_step else ""
         self._pending: Pending | None = None
 
     def __await__(self) -> Generator[Any, None, T_co]:
@@ -63,7 +62,7 @@ class Future(_Durable, Generic[T_co]):
     def _ask(self, **fields: Any) -> Pending:
         pending = self._run.ask("await", self._shape, self._how, of=[self._id], **fields)
         run, id = self._run, self._id
-        pending.interrupt, pending.step_at = lambda: run.command("cancel", of=[id]), self._step_at
+        pending.interrupt = lambda: run.command("cancel", of=[id])
         return pending
 
     def _wait(self, what: str) -> Wait[T_co]:
@@ -71,11 +70,12 @@ class Future(_Durable, Generic[T_co]):
 
 
 class _Wait(_Durable, Coroutine[Any, Any, Any]):
-    __slots__ = ("_begun", "_pending", "_run", "_steps")
+    __slots__ = ("_begun", "_id", "_pending", "_run", "_steps")
 
     def __init__(self, what: str, pending: Pending, steps: Generator[Any, None, Any]) -> None:
         self._run, self._pending, self._steps, self._begun = pending.run, pending, steps, False
-        self._run.unawaited[pending.id] = what, pending.step_at or user_line()
+        self._id = pending.id
+        self._run.unawaited[pending.id] = what, user_line()
 
     def __await__(self) -> Generator[Any, None, Any]:
         if self._begun:

@@ -6,7 +6,6 @@ import contextlib
 import contextvars
 import functools
 import gc
-import inspect
 import os
 import sys
 import sysconfig
@@ -14,14 +13,16 @@ import threading
 import time
 import types
 import warnings
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator
 from typing import Any, NoReturn
 
-from ._errors import Failure, describe, is_answer, printable, stack_of
+from ._errors import Failure, describe, is_answer, mistake_in, printable, stack_of
+from ._forgotten import Unawaited, watch_truth, young_coroutines
 
 _PACKAGE = os.path.dirname(__file__) + os.sep
 _STANDARD = (sysconfig.get_path("stdlib") + os.sep, "<frozen ")
 _MAX_CALLBACKS = 2_000_000  # in one step
+_MAX_CAUGHT = 32  # code that has caught so many of the exceptions that should end it will not end
 
 _RACES = "use o.race or o.first with futures, o.all or asyncio.gather"
 _CLOCK = "use o.sleep, o.within or o.with_timeout"
@@ -52,16 +53,29 @@ def user_line() -> str:
     return ""
 
 
+def is_bug(error: BaseException) -> bool:
+    """Reports whether an exception in an orchestrator is neither an error of its work nor a way to unwind it."""
+    if isinstance(error, BaseExceptionGroup):
+        return any(map(is_bug, error.exceptions))
+    if isinstance(error, asyncio.CancelledError | ContinueAsNew | GeneratorExit):
+        return False
+    return not is_answer(error) or mistake_in(error) is not None
+
+
 def bug_of(error: BaseException) -> Failure:
     inner = error
     while isinstance(inner, BaseExceptionGroup):
-        inner = next((e for e in inner.exceptions if not is_answer(e)), inner.exceptions[0])
+        inner = next(filter(is_bug, inner.exceptions), inner.exceptions[0])
+    message = describe(inner)
+    if is_answer(inner) and (mistake := mistake_in(inner)):
+        message = f"{describe(mistake)}; {type(inner).__name__} is raised from it. If it is no bug, raise from None"
+        inner = mistake
     at, trace = "", inner.__traceback__
     while trace:
         if _is_users(file := trace.tb_frame.f_code.co_filename):
             at = f"{file}:{trace.tb_lineno}"
         trace = trace.tb_next
-    return {"message": describe(error), "stack": stack_of(error), "bug": True, "at": at}
+    return {"message": message, "stack": stack_of(error), "bug": True, "at": at}
 
 
 def failed(idle: dict[str, Any], failure: Failure) -> dict[str, Any]:
@@ -78,24 +92,83 @@ def refuse_callback(loop: "Loop", callback: Callable[..., object]) -> None:
         loop.refuse(f"an orchestrator cannot wait for a thread; {_IO}")
 
 
-class _Future(asyncio.Future[Any]):
+class _Numbered(asyncio.Future[Any]):
+    """Has the same place in a set on replay. A TaskGroup cancels its tasks in that order."""
+
+    number = 0  # it is set late, because asyncio's set of all tasks would be slow with equal hashes
+
+    def __hash__(self) -> int:
+        return self.number or object.__hash__(self)
+
+
+class _Future(_Numbered):
     def add_done_callback(self, fn: Callable[[Any], object], /, *, context: contextvars.Context | None = None) -> None:
         refuse_callback(self.get_loop(), fn)  # type: ignore[arg-type]
         super().add_done_callback(fn, context=context)
 
 
-class Task(asyncio.Task[Any]):
+class _Signal(_Future):
+    """Other code of the run ends it, as for a lock, an event or a queue. The host knows of the wait."""
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        if not self.done():
+            loop: Any = self.get_loop()
+            yield from loop.wait_for_signal(self)
+        return self.result()
+
+
+class _Group(_Future):
+    """Takes the outcomes of tasks, as for gather. So the code must look at it in their place."""
+
+    awaited = False
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        self.awaited = True
+        return super().__await__()
+
+    def __bool__(self) -> bool:
+        _tested(self)
+        return True
+
+    def add_done_callback(self, fn: Callable[[Any], object], /, *, context: contextvars.Context | None = None) -> None:
+        caller = sys._getframe(1)
+        is_maker = caller.f_code.co_name in ("gather", "shield") and caller.f_locals.get("outer") is self
+        self.awaited = self.awaited or (_is_asyncio(caller) and not is_maker)
+        super().add_done_callback(fn, context=context)
+
+    def cancel(self, msg: Any = None) -> bool:
+        self.awaited = True
+        return super().cancel(msg)
+
+    def result(self) -> Any:
+        self.awaited = True
+        return super().result()
+
+
+_GatheringFuture: Any = vars(asyncio.tasks)["_GatheringFuture"]
+
+
+class _Gather(_Group, _GatheringFuture):  # type: ignore[misc]
+    def __init__(self, children: Any, *, loop: "Loop") -> None:
+        _GatheringFuture.__init__(self, children, loop=loop)
+        self.number = loop.next_number()
+        loop.to_await.add(self, "asyncio.gather", user_line())
+
+
+def _is_asyncio(caller: types.FrameType) -> bool:
+    """A callback of the user, such as tasks.discard, waits for nothing."""
+    return caller.f_code.co_filename.startswith((_PACKAGE, *_STANDARD))
+
+
+class Task(_Numbered, asyncio.Task[Any]):
     context: contextvars.Context
     parent: "Task | None" = None
     at = ""  # the line that has created it
     watched = False  # code has awaited it, directly or through asyncio
-    calling = ""  # the line of the step that it waits for
 
     def add_done_callback(self, fn: Callable[[Any], object], /, *, context: contextvars.Context | None = None) -> None:
         refuse_callback(self.get_loop(), fn)  # type: ignore[arg-type]
-        # A callback of the user, such as tasks.discard, waits for nothing.
-        if sys._getframe(1).f_code.co_filename.startswith((_PACKAGE, *_STANDARD)):
-            self.watched = True
+        self.watched = self.watched or _is_asyncio(sys._getframe(1))
         super().add_done_callback(fn, context=context)
 
     @property
@@ -124,13 +197,43 @@ class Loop(asyncio.AbstractEventLoop):
         ]
         self._ready = collections.deque()
         self._moved: dict[Task, None] = {}  # the tasks that have run in this step
+        self.to_await = Unawaited(self.note)
+        self._made = 0  # tasks and futures
+        self._caught = 0  # how often the code has got an exception that should end it
+
+    def next_number(self) -> int:
+        self._made += 1
+        return self._made
+
+    def wait_for_signal(self, future: asyncio.Future[Any]) -> Generator[Any, None, None]:
+        raise NotImplementedError
+
+    def close_generator(self, generator: Any) -> None:
+        raise NotImplementedError
+
+    def woken_from_outside(self) -> None:
+        raise NotImplementedError
 
     def note(self, message: str, at: str = "") -> None:
         self.bug = self.bug or {"message": printable(message), "bug": True, "at": at or user_line()}
 
     def refuse(self, message: str, at: str = "") -> NoReturn:
         self.note(message, at)
-        raise Bug(message)
+        self._caught += 1
+        raise Bug(message) if self._caught < _MAX_CAUGHT else GeneratorExit
+
+    def unwind(self) -> None:
+        """Ends the code of a dropped run. If that catches everything in a loop, its next wait lasts for ever."""
+        self._caught += 1
+        if self._caught < _MAX_CAUGHT:
+            raise GeneratorExit
+
+    def check_no_bug_is_handled(self) -> None:
+        """Keeps `except Exception` and `finally` from undoing an order because of a typo."""
+        if (error := sys.exception()) is not None and is_bug(error) and not self.bug:
+            bug = bug_of(error)
+            advice = "no step starts while that is handled. If it is no bug, leave the except block first"
+            self.bug = bug | {"message": f"{bug['message']}; {advice}"}
 
     def check_may_write(self) -> None:
         if self.reading_only:
@@ -149,10 +252,13 @@ class Loop(asyncio.AbstractEventLoop):
                 continue
             if isinstance(task := getattr(callback, "__self__", None), Task):
                 self._moved[task] = None
+                self.to_await.moved.add(task.number)
             try:
                 context.run(callback, *args)
             except BaseException as e:
                 self.blame(e)
+            if isinstance(task, Task) and task.done() and (task.cancelled() or task._exception is not None):
+                self.to_await.excuse(task.number)
         self.note("the code spins without waiting for a step; use o.wait_until")
 
     def inspect_tasks(self) -> None:
@@ -160,34 +266,22 @@ class Loop(asyncio.AbstractEventLoop):
         moved, self._moved = self._moved, {}
         for task in moved:
             if not task.done():
-                self._find_unstarted(task.get_coro())
-            elif (error := task.unseen_error) is None:
+                continue
+            if (error := task.unseen_error) is None:
                 self.tasks.pop(task, None)
-            elif not is_answer(error) and not isinstance(error, ContinueAsNew):
+            elif is_bug(error):
                 self.blame(error)
-
-    def _find_unstarted(self, coroutine: Any) -> None:
-        """Finds `paid = is_paid(o)` before a later step runs. An argument may wait, as behind a semaphore."""
-        while type(coroutine) is types.CoroutineType:
-            if any(map(_is_unstarted, gc.get_referents(coroutine))) and (frame := coroutine.cr_frame):
-                code = frame.f_code
-                arguments = (*code.co_varnames[: code.co_argcount + code.co_kwonlyargcount], *code.co_freevars)
-                for name, value in frame.f_locals.items():
-                    if _is_unstarted(value) and name not in arguments:
-                        at = f"{code.co_filename}:{frame.f_lineno}"
-                        self.note(f"{name} is a call of {value.__qualname__} that is not awaited before this line", at)
-            coroutine = coroutine.cr_await
 
     def drop(self) -> None:
         """Unwinds the tasks. Their cleanup runs, but each wait in it raises GeneratorExit again."""
         self.dropped = True
         for task in list(self.tasks):
             task._log_destroy_pending = False  # type: ignore[attr-defined]
-            for _ in range(100):
-                # What the cleanup raises has no reader: the run goes on elsewhere, from its history.
-                with contextlib.suppress(BaseException):
-                    task.context.run(task.get_coro().close)
-                    break
+            self._caught = 0
+            # What the cleanup raises has no reader: the run goes on elsewhere, from its history.
+            with contextlib.suppress(BaseException):
+                task.context.run(task.get_coro().close)
+        self.to_await.clear()
         self.tasks.clear()
         self._moved.clear()
         self._ready.clear()
@@ -199,21 +293,39 @@ class Loop(asyncio.AbstractEventLoop):
         handle = asyncio.Handle(callback, args, self, context)
         if not self.dropped:
             self._ready.append((handle, callback, args, context))
+            if asyncio._get_running_loop() is not self:
+                self.woken_from_outside()
         return handle
 
     def create_future(self) -> asyncio.Future[Any]:
         if self.dropped:
-            raise GeneratorExit
-        return _Future(loop=self)
+            self.unwind()
+        caller = sys._getframe(1)
+        future: _Future
+        if caller.f_code is asyncio.shield.__code__:
+            future = _Group(loop=self)
+            self.to_await.add(future, "asyncio.shield", user_line())
+        elif caller.f_globals.get("__name__") == "asyncio.taskgroups":  # a cancellation reaches its tasks
+            future = _Future(loop=self)
+        else:
+            future = _Signal(loop=self)
+        future.number = self.next_number()
+        return future
 
-    def create_task(self, coro: Any, *, name: str | None = None, context: Any = None, **_: Any) -> Task:
+    def create_task(self, coro: Any, *, name: str | None = None, context: Any = None, **_: Any) -> Any:
         if self.dropped:
             coro.close()
-            raise GeneratorExit
+            return self.create_future()
         self.check_may_write()
+        self.check_no_bug_is_handled()
+        return self.spawn(coro, name, context)
+
+    def spawn(self, coro: Any, name: str | None = None, context: Any = None) -> Task:
         context = contextvars.copy_context() if context is None else context
         task = Task(coro if asyncio.iscoroutine(coro) else _awaiting(coro), loop=self, name=name, context=context)
         task.context, task.at, task.parent = context, user_line(), asyncio.current_task(self)  # type: ignore[assignment]
+        task.number = self.next_number()
+        self.to_await.hand_over(coro, task.number)
         self.tasks[task] = None
         return task
 
@@ -232,10 +344,6 @@ class Loop(asyncio.AbstractEventLoop):
 
 async def _awaiting(awaitable: Awaitable[Any]) -> Any:
     return await awaitable
-
-
-def _is_unstarted(value: Any) -> bool:
-    return type(value) is types.CoroutineType and inspect.getcoroutinestate(value) == inspect.CORO_CREATED
 
 
 def _refusing(names: Iterable[str], message: str) -> None:
@@ -257,6 +365,37 @@ def current() -> Loop | None:
     """Returns the loop of the run whose code this thread runs now."""
     loop = asyncio._get_running_loop()
     return loop if isinstance(loop, Loop) else None
+
+
+def current_unless_collecting() -> Loop | None:
+    """The collector frees the garbage of all threads and runs, at any time."""
+    return None if _collector == threading.get_ident() else current()
+
+
+@contextlib.contextmanager
+def running(loop: Loop) -> Iterator[None]:
+    """Surrounds a step. The workers of a process take turns, so each new coroutine belongs to a known run."""
+    global _stepping
+    with _one_step:
+        depth, hooks = sys.get_coroutine_origin_tracking_depth(), sys.get_asyncgen_hooks()
+        sys.set_coroutine_origin_tracking_depth(1)
+        sys.set_asyncgen_hooks(None, loop.close_generator)
+        asyncio._set_running_loop(loop)
+        _stepping = loop
+        try:
+            yield
+        finally:
+            _stepping = None
+            asyncio._set_running_loop(None)
+            sys.set_asyncgen_hooks(*hooks)
+            sys.set_coroutine_origin_tracking_depth(depth)
+
+
+def _tested(thing: Any) -> None:
+    if (loop := current_unless_collecting()) and not loop.dropped and not loop.reading_only:
+        if isinstance(thing, types.CoroutineType):
+            loop.to_await.add_coroutine(thing)
+        loop.to_await.mark_tested(thing, user_line())
 
 
 def refuse_in_orchestrator(message: str) -> None:
@@ -287,6 +426,8 @@ _BLOCKING["sqlite3.connect"] = f"an orchestrator cannot use a database; {_IO}"
 # These read or write in some processes and not in others, and decide nothing.
 _HARMLESS = ("importlib", "_frozen_importlib", "linecache", "logging", "zoneinfo", "coverage", "pdb", "bdb")
 _watching = False
+_one_step = threading.Lock()
+_stepping: Loop | None = None
 _collector = 0  # the thread in which the garbage collector runs now
 
 
@@ -301,17 +442,20 @@ def watch() -> None:
     warn = warnings._warn_unawaited_coroutine  # type: ignore[attr-defined]
 
     def unawaited(coroutine: Any) -> None:
-        collecting = _collector == threading.get_ident()
-        loop = None if collecting else current()  # the collector frees the garbage of all threads
-        if loop is None:
-            if not collecting or not any(isinstance(o, Owned) for o in gc.get_referents(coroutine)):
-                warn(coroutine)
+        if (loop := current_unless_collecting()) is None:
+            warn(coroutine)
         elif not loop.dropped:
             code = coroutine.cr_code
             at = user_line() or f"{code.co_filename}:{code.co_firstlineno}"
             loop.note(f"a call of {coroutine.__qualname__} is never awaited; add await", at)
 
     warnings._warn_unawaited_coroutine = unawaited  # type: ignore[attr-defined]
+    watch_truth(_tested)
+
+    def gather(cls: type, *args: Any, loop: Any = None) -> Any:
+        return asyncio.Future.__new__(_Gather if isinstance(loop, Loop) else cls)
+
+    _GatheringFuture.__new__ = staticmethod(gather)
     if sys.version_info < (3, 13):  # later releases report these themselves
         _make_audited(time, "sleep", "time.sleep")
         _make_audited(threading, "_start_new_thread", "_thread.start_new_thread")
@@ -328,13 +472,13 @@ def _make_audited(module: types.ModuleType, name: str, event: str) -> None:
     setattr(module, name, functools.partial(audited))
 
 
-class Owned:
-    """Belongs to a run. A coroutine that has one as an argument is freed with that run, without a warning."""
-
-
 def _note_collection(phase: str, info: object) -> None:
     global _collector
     _collector = threading.get_ident() if phase == "start" else 0
+    if _collector and _stepping:
+        for coroutine in young_coroutines():
+            if loop := _stepping:
+                loop.to_await.add_coroutine(coroutine)
 
 
 def _audit(event: str, args: tuple[Any, ...]) -> None:
@@ -344,5 +488,7 @@ def _audit(event: str, args: tuple[Any, ...]) -> None:
             if str(frame.f_globals.get("__name__")).partition(".")[0] in _HARMLESS:
                 return
             frame = frame.f_back
-        if event != "open" or "-packages" not in user_line():  # a library may load its own data when it is first used
+        # A library may load its own data when it is first used. ZoneInfo does that without a frame.
+        zones = tuple(getattr(sys.modules.get("zoneinfo"), "TZPATH", ()))
+        if event != "open" or not ("-packages" in user_line() or str(args[0]).startswith(zones)):
             loop.refuse(_BLOCKING[event])

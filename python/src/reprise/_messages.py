@@ -1,19 +1,20 @@
 """Events, queries, updates and streams."""
 
 import contextvars
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from ._attempts import attempt
 from ._connection import Header
-from ._errors import failure_of, is_answer
-from ._fields import MESSAGE, Reading, Unfit
+from ._errors import Canceled, Timeout, failure_of, is_answer
+from ._fields import MESSAGE, Reading, Unfit, replayed
 from ._futures import Future, Wait, waiting
 from ._loop import refuse_in_orchestrator
+from ._options import Duration, duration
 from ._orchestration import Orchestration
 from ._run import Refused, Run, unfit
-from ._shapes import Shape
+from ._shapes import NOTHING, Shape
 from ._steps import run_of, tell
 from ._typed import NO_INPUT, Typed, dump, must_be_plain, with_input
 
@@ -41,9 +42,32 @@ class Event(Typed, Generic[T]):
     def __init__(self, name: str) -> None:
         (self._data,) = self._declare(name, "Data")
 
-    def wait(self, o: Orchestration) -> Wait[T]:
-        """Waits for the next event of this name."""
-        return self.receive(o)._wait(f"the wait for {self.name}")
+    @overload
+    def wait(self, o: Orchestration) -> Wait[T]: ...
+    @overload
+    def wait(self: "Event[None]", o: Orchestration, *, timeout: Duration) -> Wait[bool | None]: ...
+    @overload
+    def wait(self, o: Orchestration, *, timeout: Duration) -> Wait[T | None]: ...
+    def wait(self, o: Orchestration, *, timeout: Duration | None = None) -> Wait[Any]:
+        """Waits for the next event of this name. With `timeout`, it gives None if none comes.
+
+        An event without data then gives True if it comes.
+        """
+        future, what = self.receive(o), f"the wait for {self.name}"
+        if timeout is None:
+            return future._wait(what)
+        pending = future._ask(duration=duration(timeout))
+
+        def steps() -> Generator[Any, None, Any]:
+            try:
+                data = yield from pending.wait()
+            except Timeout as e:
+                if isinstance(e, Canceled):
+                    raise
+                return None
+            return True if self._data is NOTHING else data
+
+        return waiting(what, pending, steps())
 
     def receive(self, o: Orchestration) -> Future[T]:
         """Returns a future of the next event. If it loses a race, or nobody awaits it, it takes none."""
@@ -85,7 +109,7 @@ class _Question(Typed, Generic[In, Out]):
 
         def answer(body: bytes) -> bytes:
             try:
-                input = self._input.load(body, MESSAGE)
+                input = self._input.load(body, replayed(MESSAGE))
             except Unfit as e:
                 raise Refused(unfit(e)) from None
             result = call(input)

@@ -1,4 +1,4 @@
-"""The options of steps and starts. They go to the host as they are, and the host validates them."""
+"""The options of steps and starts. They go to the host as they are, and the host validates their values."""
 
 import dataclasses
 from collections.abc import Mapping, Sequence
@@ -133,6 +133,12 @@ class Settings(TypedDict, total=False):
 
 _DURATIONS = {"timeout", "heartbeat_timeout", "schedule_to_start", "schedule_to_close"}
 _DURATIONS |= {"first", "max_interval", "total", "per", "every", "stop_grace", "grace"}
+
+
+def check_names(options: Mapping[str, Any], known: type) -> None:
+    """Refuses an unknown option here, because the host would list the names as it spells them."""
+    if options and (unknown := options.keys() - (names := known.__annotations__)):
+        raise TypeError(f"there is no option {min(unknown)!r}; use one of {', '.join(names)}")
 
 
 def wire(options: Mapping[str, Any]) -> dict[str, Any]:

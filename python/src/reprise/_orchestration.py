@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING, Any, TypeVar, Unpack
 
 from ._blocks import Saga, Scope, enter_later
 from ._errors import Canceled
-from ._fields import RESULT, Reading, Unfit
+from ._fields import RESULT, Reading, Unfit, replayed
 from ._futures import Future, Wait, ids_of, waiting
-from ._loop import Owned, user_line
 from ._options import ActivityOptions, Duration, duration, time_of
 from ._run import Pending, Run
 from ._shapes import NOTHING, Shape, to_json
@@ -71,13 +70,13 @@ class _Results(Shape):
         values = []
         for future, item in zip(self.futures, data or (), strict=True):
             try:
-                values.append(future._shape.read(item, future._how))
+                values.append(future._shape.read(item, replayed(future._how)))
             except Unfit as e:
                 raise Unfit(f"{future._what}: {e}") from None
         return values
 
 
-class Orchestration(Owned):
+class Orchestration:
     """The first argument of an orchestrator. Only the code of its own run may use it."""
 
     def __init__(self, run: Run) -> None:
@@ -116,11 +115,12 @@ class Orchestration(Owned):
         """Gives a number from 0 to 1, which is the same on replay."""
         return self._ask("random", "o.random", float)
 
-    def timer(self, wait: Duration) -> Future[None]:
-        return Future(self._run, self._run.command("timer", duration=duration(wait)), "the timer", NOTHING)
+    def timer(self, wait: Duration, *, name: str = "") -> Future[None]:
+        """Starts a timer. If it has a name, a later release may change its duration."""
+        return Future(self._run, self._run.command("timer", duration=duration(wait), name=name), "the timer", NOTHING)
 
-    def sleep(self, wait: Duration) -> Wait[None]:
-        return self.timer(wait)._wait("o.sleep")
+    def sleep(self, wait: Duration, *, name: str = "") -> Wait[None]:
+        return self.timer(wait, name=name)._wait("o.sleep")
 
     def wait_until(self, condition: Callable[[], object]) -> Wait[None]:
         """Waits until a condition on the run's variables holds. The function must only read."""
@@ -144,10 +144,10 @@ class Orchestration(Owned):
         first = ask()
         return waiting("o.wait_until", first, steps(first))
 
-    def with_timeout(self, limit: Duration, future: Future[T]) -> Wait[T]:
+    def with_timeout(self, limit: Duration, future: Future[T], *, name: str = "") -> Wait[T]:
         """Waits for a future. After the limit, it cancels it and raises Timeout, unless the step still succeeds."""
         ids_of(self._run, [future])
-        return waiting("o.with_timeout", future._ask(duration=duration(limit)))
+        return waiting("o.with_timeout", future._ask(duration=duration(limit), name=name))
 
     def race(self, *futures: Future[Any]) -> Wait[int]:
         """Gives the index of the first future that ends, and cancels the others. A loser takes no message."""
@@ -170,7 +170,6 @@ class Orchestration(Owned):
         listed = list(items)
         started: list[Future[Any]] = []
         pending = self._ask_about(started, "map", _Results(started), count=len(listed), limit=limit)
-        pending.step_at = user_line()
 
         def start_item(index: int) -> int:
             if pending.interrupt:
@@ -198,15 +197,14 @@ class Orchestration(Owned):
         """Runs `each` for all items of a list of any size. `pages` lists them, and `cursor` is its first input."""
         fields = {"list": pages._target({}), "target": each._target(options), "limit": limit, "tolerate": tolerate}
         pending = self._run.ask("batch", shape_of(BatchReport), RESULT, pages._dump(cursor), **fields)
-        pending.step_at = user_line()
         return waiting("o.batch", pending)
 
     def scope(self) -> Scope:
         return Scope(self._run, "scope")
 
-    def within(self, limit: Duration) -> Scope:
+    def within(self, limit: Duration, *, name: str = "") -> Scope:
         """Makes a scope that is canceled after the limit. The waits inside raise Canceled, and the block Timeout."""
-        return Scope(self._run, "within", duration=duration(limit))
+        return Scope(self._run, "within", duration=duration(limit), name=name)
 
     def shielded(self) -> Scope:
         """Makes a scope in which steps still work after a cancellation."""
@@ -226,20 +224,15 @@ class Orchestration(Owned):
 
     def background(self, function: Callable[[], Awaitable[object]]) -> None:
         """Runs a function until the other work of its block has ended. It is then canceled."""
-        run, at = self._run, user_line()
-        pending = run.ask("block", kind="background")
-        enter_later(run, pending.id, function)
-
-        def check(_: object) -> None:
-            if pending.error and not isinstance(pending.error, Canceled):
-                run.note(f"background work has failed with {pending.error!r}; catch that in its function", at)
-
-        pending.waiters.append(ended := asyncio.Future[None](loop=run))
-        ended.add_done_callback(check)
+        enter_later(self._run, self._run.ask("block", kind="background").id, function)
 
     def patched(self, name: str) -> Wait[bool]:
         """Gives False in runs that passed this line before it was added, and True in all others."""
         return self._ask("patched", "o.patched", bool, name=name)
+
+    def recorded(self, step: "Step[Any, Any]") -> Wait[bool]:
+        """Gives whether this is the next step in the history. A run that is here for the first time gets False."""
+        return self._ask("recorded", "o.recorded", bool, target=step._target({}))
 
     def deprecate_patch(self, name: str) -> Wait[None]:
         return self._ask("deprecatePatch", "o.deprecate_patch", None, name=name)
@@ -273,7 +266,6 @@ class Orchestration(Owned):
                 future.cancel()
 
         pending.interrupt = cancel
-        pending.step_at = next((future._step_at for future in futures if future._step_at), "")
         return pending
 
     def _choose(self, op: str, futures: Sequence[Future[Any]]) -> Wait[int]:

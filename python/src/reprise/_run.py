@@ -1,6 +1,7 @@
 """One run in lock step with the host: a fact comes in, the code runs, and its commands go out."""
 
 import asyncio
+import contextlib
 import contextvars
 from collections.abc import Awaitable, Callable, Generator
 from dataclasses import dataclass
@@ -8,19 +9,38 @@ from typing import Any
 
 from ._connection import Header, pack
 from ._errors import Canceled, Error, Failure, error_of, failure_of, is_answer, printable
-from ._fields import RESULT, Reading, Unfit
-from ._loop import ContinueAsNew, Loop, Task, bug_of, current, failed, user_line
+from ._fields import RESULT, Reading, Unfit, replayed
+from ._loop import (
+    ContinueAsNew,
+    Loop,
+    Task,
+    bug_of,
+    current,
+    current_unless_collecting,
+    failed,
+    is_bug,
+    running,
+    user_line,
+)
 from ._shapes import NOTHING, Shape
 
+_EFFECTS = frozenset(("start", "map", "batch", "undo", "detach", "send", "signal"))
 
-@dataclass(frozen=True, slots=True)
+
+@dataclass(slots=True)
 class Block:
     id: int
     outer: "Block | None" = None
     section: int = 0  # the critical section that it is in
+    step: int = 0  # in which it was entered
+    canceled: bool = False  # by its own code
 
     def is_in(self, other: "Block") -> bool:
         return self is other or (self.outer is not None and self.outer.is_in(other))
+
+    @property
+    def given_up(self) -> bool:
+        return self.canceled or (self.outer is not None and self.outer.given_up)
 
 
 # Tasks inherit it, so a step belongs to the `async with` around the code that starts it.
@@ -30,7 +50,7 @@ BLOCK: contextvars.ContextVar[Block] = contextvars.ContextVar("reprise.block")
 class Pending:
     """A command that waits for its `resume`."""
 
-    __slots__ = ("done", "error", "how", "id", "interrupt", "run", "shape", "step_at", "value", "waiters")
+    __slots__ = ("done", "error", "how", "id", "interrupt", "run", "shape", "value", "waiters")
 
     def __init__(self, run: "Run", id: int, shape: Shape, how: Reading) -> None:
         self.run, self.id, self.shape, self.how = run, id, shape, how
@@ -39,7 +59,6 @@ class Pending:
         self.error: Error | None = None
         self.waiters: list[asyncio.Future[None]] = []
         self.interrupt: Callable[[], object] | None = None  # makes the host end the wait
-        self.step_at = ""  # the line, if it waits for work that has effects
 
     def end(self) -> None:
         self.done, self.interrupt = True, None
@@ -58,11 +77,9 @@ class Pending:
         run, interrupted = self.run, False
         run.check_current()
         while not self.done:
-            task: Any = asyncio.current_task(run)
             waiter: asyncio.Future[None] = asyncio.Future(loop=run)
             self.waiters.append(waiter)
             run.waiting += 1
-            task.calling = self.step_at
             try:
                 yield from waiter
             except asyncio.CancelledError:
@@ -70,7 +87,6 @@ class Pending:
                 self.stop()
             finally:
                 run.waiting -= 1
-                task.calling = ""
         return interrupted
 
     def outcome(self, interrupted: bool) -> Any:
@@ -89,9 +105,9 @@ class Pending:
 class Run(Loop):
     """Only the thread of the runs uses it."""
 
-    def __init__(self, number: int) -> None:
+    def __init__(self, number: int, send: Callable[[bytes], None]) -> None:
         super().__init__()
-        self.number = number
+        self.number, self._send = number, send
         self.now = 0
         self.info: Header = {}
         self.has_read_time = False  # in this step
@@ -102,6 +118,7 @@ class Run(Loop):
         self.unawaited: dict[int, tuple[str, str]] = {}  # what it is, and its line
         self.messages: dict[tuple[str, str], Shape] = {}  # the types that the code has asked for
         self._ending: list[tuple[Block, Header, bytes]] = []
+        self._closing: list[Task] = []  # they run the cleanup of async generators
         self._ended = False
         self._last = 0
         self._out: list[bytes] = []
@@ -112,26 +129,27 @@ class Run(Loop):
         self.info = fact.get("info", self.info)  # it changes where a fork begins
         idle: Header = {"op": "idle", "to": self.number}
         result = b""
-        asyncio._set_running_loop(self)
-        try:
+        self.to_await.next_step()
+        with running(self):
             try:
-                if begin:
-                    begin()
-                elif fact["op"] == "resume":
-                    self._resume(fact, body)
-                elif isinstance(answer := self.functions[fact["id"]](fact, body), int):
-                    idle["id"] = answer
-                else:
-                    result = answer or b""
-            except Refused as e:
-                if e.failure.get("bug"):
-                    self.bug = self.bug or e.failure
-                idle = failed(idle, e.failure)
-            self._settle()
-        except BaseException as e:
-            self.blame(e)
-        finally:
-            asyncio._set_running_loop(None)
+                try:
+                    if begin:
+                        begin()
+                    elif fact["op"] == "resume":
+                        self._resume(fact, body)
+                    elif isinstance(answer := self.functions[fact["id"]](fact, body), int):
+                        idle["id"] = answer
+                    else:
+                        result = answer or b""
+                except Refused as e:
+                    if e.failure.get("bug"):
+                        self.bug = self.bug or e.failure
+                    idle = failed(idle, e.failure)
+                self._settle()
+            except BaseException as e:
+                self.blame(e)
+            if self.bug or self.reading_only:
+                self.to_await.find_new()  # or the next run would get them
         out, self._out = self._out, []
         bug, self.bug, self.reading_only = self.bug, None, False
         if bug:
@@ -144,7 +162,7 @@ class Run(Loop):
     def _give_up(self) -> None:
         """Halts the code after a bug. If an operator lets the run fail, only the undos of its sagas follow."""
         self._ended = True
-        for left in (self._ready, self._ending, self.conditions):
+        for left in (self._ready, self._ending, self._closing, self.conditions, self.to_await):
             left.clear()
 
     def _resume(self, fact: Header, body: bytes) -> None:
@@ -155,7 +173,7 @@ class Run(Loop):
             if failure := fact.get("err"):
                 pending.error = error_of(failure, self.number)
             else:
-                pending.value = pending.shape.load(body, pending.how)
+                pending.value = pending.shape.load(body, replayed(pending.how))
         except Unfit as e:
             raise Refused(unfit(e)) from None
         pending.end()
@@ -171,11 +189,18 @@ class Run(Loop):
             return
         # A block ends after the steps of the tasks that its code has just created.
         ending, self._ending = self._ending, []
+        self._closing = [task for task in self._closing if not task.done()]
+        completes = False
         for block, header, body in ending:
+            if any(_block_of(task).is_in(block) for task in self._closing):
+                self._ending.append((block, header, body))
+                continue
             if "err" not in header:
                 self._find_forgotten(block)
+                completes = completes or block.id == 0
             self._ended = self._ended or block.id == 0
             self._out.append(pack({"to": self.number, "in": block.id, **header}, body))
+        self.to_await.check(completes)
         for id, (condition, context) in list(self.conditions.items()):
             if self.holds(condition, context):
                 context.run(self.meet, id)
@@ -197,20 +222,45 @@ class Run(Loop):
         for task in list(self.tasks):
             if task.done() and task.unseen_error is None:
                 del self.tasks[task]
-            elif task.context.get(BLOCK, block).is_in(block) and task.forgotten:
-                if task.calling:
-                    self.note(
-                        f"the code returns, but a task from {task.at} still waits for this step; await the task",
-                        task.calling,
-                    )
+            elif _block_of(task).is_in(block) and task.forgotten:
+                if not task.done() and not _block_of(task).given_up:
+                    self.note("the code returns before this task has ended; await it, or use o.background", task.at)
                 elif task.done() and not isinstance(task.unseen_error, Canceled):
                     self.note(
                         f"the code returns, but this task has failed with {task.unseen_error!r}; await it", task.at
                     )
 
+    def wait_for_signal(self, future: asyncio.Future[Any]) -> Generator[Any, None, None]:
+        pending = self.ask("until")
+        pending.interrupt = lambda: self.command("met", of=[pending.id])
+        future.add_done_callback(lambda _: pending.stop())
+        if (yield from pending.settle()):
+            future.cancel()
+            raise asyncio.CancelledError
+        if not future.done():  # else the code has got a lock, which it must release
+            pending.outcome(False)
+
+    def woken_from_outside(self) -> None:
+        """No history has the cause, so the run cannot go on."""
+        self._ready.clear()
+        message = "other code has ended this run's wait for a lock, an event or a queue; make those inside the run"
+        at = next((_line_of(task) for task in list(self.tasks) if not task.done()), "")
+        self._send(pack({"op": "broken", "to": self.number, "at": at, "err": {"message": message, "bug": True}}))
+
+    def close_generator(self, generator: Any) -> None:
+        """Runs the cleanup of an async generator that the code has left early. Its block ends after that."""
+        if current_unless_collecting() is not self:
+            return
+        if self.dropped:
+            with contextlib.suppress(BaseException):
+                generator.aclose().send(None)
+        else:
+            self._closing.append(self.spawn(generator.aclose()))
+
     def check_current(self) -> None:
         if self.dropped:
-            raise GeneratorExit
+            self.unwind()
+            return
         if (loop := current()) is not self:
             message = "an Orchestration or a future is used outside of its run"
             if loop:
@@ -219,8 +269,12 @@ class Run(Loop):
 
     def command(self, op: str, body: bytes = b"", /, **fields: Any) -> int:
         self.check_current()
+        if self.dropped:
+            return 0
         if op not in ("now", "log"):
             self.check_may_write()
+        if op in _EFFECTS:
+            self.check_no_bug_is_handled()
         self._last += 1
         header = {"op": op, "to": self.number, "id": self._last, "in": BLOCK.get().id, "at": user_line(), **fields}
         self._out.append(pack(header, body))
@@ -248,6 +302,7 @@ class Run(Loop):
 
         async def body() -> None:
             BLOCK.set(block)
+            block.step = self.to_await.step
             try:
                 value = await function()
             except BaseException as e:
@@ -262,20 +317,22 @@ class Run(Loop):
             else:
                 self.leave(block, None, output(value))
 
-        self.create_task(body(), context=contextvars.Context()).watched = True
+        self.spawn(body(), context=contextvars.Context()).watched = True
 
     def leave(self, block: Block, error: BaseException | None, body: bytes = b"") -> None:
         header: Header = {"op": "return"}
         if isinstance(error, asyncio.CancelledError):
             header["err"] = {"message": "its task was canceled", "code": Canceled.code}
         elif error is not None and not isinstance(sole(error), ContinueAsNew):
-            if not is_answer(error):
+            if is_bug(error) or not is_answer(error):
                 self.blame(error)
                 return
             try:
                 header["err"] = failure_of(error, self.number)
             except (Unfit, TypeError) as e:
                 self.blame(e)
+        if "err" in header:
+            self.to_await.excuse(since=block.step)
         self._ending.append((block, header, body))
 
     def handle(self, function: Callable[[], bytes], reading_only: bool) -> bytes:
@@ -314,6 +371,10 @@ def sole(error: BaseException) -> BaseException:
     while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
         error = error.exceptions[0]
     return error
+
+
+def _block_of(task: Task) -> Block:
+    return task.context.get(BLOCK) or Block(-1)
 
 
 def _line_of(task: Task) -> str:

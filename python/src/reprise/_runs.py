@@ -8,7 +8,7 @@ from typing import Any
 
 from ._bindings import Bindings
 from ._connection import Connection, Frame, Header, call_in, pack
-from ._fields import INPUT, MESSAGE, Unfit
+from ._fields import INPUT, MESSAGE, Unfit, replayed
 from ._loop import bug_of, failed, watch
 from ._options import Place
 from ._orchestration import Orchestration
@@ -56,7 +56,7 @@ class Runs:
             case "resume" | "enter" | "item" | "handle":
                 return self._runs[number].step(header, body)
             case "run":
-                run = self._runs[number] = Run(number)  # type: ignore[abstract]  # the methods that it lacks refuse
+                run = self._runs[number] = Run(number, self._connection.send)  # type: ignore[abstract]  # the methods that it lacks refuse
                 return run.step(header, body, lambda: self._begin(run, header, body))
             case "drop":
                 if dropped := self._runs.pop(number, None):
@@ -78,7 +78,7 @@ class Runs:
     def _begin(self, run: Run, fact: Header, body: bytes) -> None:
         orchestrator = self._bindings.orchestrators[fact["name"], fact.get("version", "")]
         try:
-            input = orchestrator._input.load(body, INPUT)
+            input = orchestrator._input.load(body, replayed(INPUT))
         except Unfit as e:
             raise Refused(unfit(e)) from None
 
@@ -93,7 +93,7 @@ class Runs:
             if kind == "state":
                 self._bindings.entities[name]._state.load(body, INPUT)
             elif (run := self._runs.get(question.get("run", 0))) and (shape := run.messages.get((kind, name))):
-                shape.load(body, MESSAGE)
+                shape.load(body, replayed(MESSAGE))
         except Unfit as e:
             raise Refused(unfit(e)) from None
         return b""

@@ -69,8 +69,8 @@ class Shape:
         raise NotImplementedError
 
     def zero(self) -> Any:
-        """Returns the value of a field that was left out."""
-        raise Unfit("it is missing, and its type has no zero value")
+        """Returns the first state of an entity, and the value of a null that fits."""
+        raise Unfit("its type has no zero value")
 
     def load(self, body: bytes, how: Reading) -> Any:
         if not body and not self.optional:

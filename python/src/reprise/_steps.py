@@ -22,7 +22,7 @@ from ._connection import Header
 from ._fields import RESULT, Named
 from ._futures import Future, Wait, waiting
 from ._loop import ContinueAsNew, refuse_in_orchestrator
-from ._options import ActivityOptions, ChildOptions, Duration, Limits, Place, Queue, wire
+from ._options import ActivityOptions, ChildOptions, Duration, Limits, Place, Queue, check_names, wire
 from ._orchestration import Orchestration
 from ._run import Run
 from ._shapes import from_json
@@ -90,7 +90,7 @@ class Step(Typed, Generic[In, Out]):
         target = self._target(options)
         id = run.command("start", self._dump(input), target=target, **fields)
         run.messages[target["kind"], self.name] = self._output  # a result may come from outside, too
-        return Future(run, id, f"the result of {self.name}", self._output, is_step=True)
+        return Future(run, id, f"the result of {self.name}", self._output)
 
     def _binding(self) -> Header:
         return wire({"name": self.name, "queue": self._queue, "places": self._place and True})
@@ -112,6 +112,7 @@ class Activity(Step[In, Out]):
         **options: Unpack[ActivityOptions],
     ) -> None:
         super().__init__(name, queue, place)
+        check_names(options, ActivityOptions)
         self._limits, self._options = limits, wire(options)
         self._is_async = False
 
@@ -141,6 +142,7 @@ class Activity(Step[In, Out]):
         return self._function(input)
 
     def _target(self, options: Mapping[str, Any]) -> Header:
+        check_names(options, ActivityOptions)
         return {"kind": "activity", "name": self.name, "options": self._options | wire(options)}
 
     def _binding(self) -> Header:
@@ -221,6 +223,7 @@ class Orchestrator(Step[In, Out]):
         return self._function(o, input)  # type: ignore[no-any-return]
 
     def _target(self, options: Mapping[str, Any]) -> Header:
+        check_names(options, ChildOptions)
         return {"kind": "orchestrator", "name": self.name, "version": self.version, "options": wire(options)}
 
     def _binding(self) -> Header:

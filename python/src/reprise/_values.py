@@ -1,14 +1,16 @@
 """Finds the shape of a type hint, and converts records."""
 
+import copy
 import dataclasses
 import enum
+import inspect
 import threading
 import types
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
 
-from ._fields import RESULT, Named, Reading, Unfit
+from ._fields import RESULT, Named, Reading, Unfit, changes, varies
 from ._models import ModelShape, is_model
 from ._shapes import SIMPLE, ChoiceShape, DictShape, ListShape, Shape, TupleShape, UnionShape, each, same, wrong
 
@@ -56,6 +58,8 @@ class Record(Shape):
         self.fields: list[_Field] = []
         self.by_key: dict[str, _Field] = {}
         self.late: set[str] = set()  # the fields that __init__ does not take
+        self.factories = False  # a default may differ each time
+        self.has_code = False  # the class runs code of its own when it is made
 
     def declare(self, variables: dict[Any, Any]) -> "Record":
         """Finds the fields. That is a step of its own, because a type may contain itself."""
@@ -65,6 +69,12 @@ class Record(Shape):
             absent = dataclasses.MISSING
             defaults = {f.name: f.default is not absent or f.default_factory is not absent for f in found}
             self.late = {f.name for f in found if not f.init}
+            self.factories = any(f.default_factory not in (absent, list, dict) for f in found)
+            code = getattr(inspect.getattr_static(self.cls, "__init__"), "__code__", None)
+            written = code is None or code.co_filename.startswith("<")  # by dataclasses
+            self.has_code = not self.is_dict and (
+                hasattr(self.cls, "__post_init__") or hasattr(self.cls, "__pydantic_validator__") or not written
+            )
         elif issubclass(self.cls, dict):
             optional = getattr(self.cls, "__optional_keys__", ())
             marks = {name: get_origin(hint) for name, hint in hints.items()}
@@ -91,6 +101,23 @@ class Record(Shape):
     def read(self, data: Any, how: Reading) -> Any:
         if type(data) is not dict:
             raise wrong(self.cls.__name__, data)
+        if how.replayed and not self.is_dict and (self.has_code or self.factories):
+            again = copy.deepcopy(data)  # the class may change what it gets
+            value = self._read(data, how)
+            if field := self._difference(value, self._read(again, dataclasses.replace(how, replayed=False))):
+                raise varies(self.cls, field)
+            return value
+        return self._read(data, how)
+
+    def _difference(self, one: Any, other: Any) -> str:
+        """Returns the first field in which two values differ."""
+        for field in self.fields:
+            a, b = getattr(one, field.name), getattr(other, field.name)
+            if a != b and field.shape.write(a) != field.shape.write(b):
+                return field.name
+        return ""
+
+    def _read(self, data: dict[str, Any], how: Reading) -> Any:
         how = how.inside(self.cls)
         values, extra = {}, []
         for key, item in data.items():
@@ -99,17 +126,13 @@ class Record(Shape):
                 extra.append(key)
             elif item is not None or field.shape.takes_null:
                 try:
-                    values[field.name] = None if item is None and field.shape.optional else _read(field, item, how)
+                    values[field.name] = _read_field(field, item, how)
                 except Unfit as e:
                     raise e.at(key) from None
         if extra or len(values) < len(self.fields):
             lacking = [f for f in self.fields if f.name not in values and not f.has_default]
             how.check(data, extra, [f.stored for f in lacking if not f.shape.optional], bool(self.fields))
-            for field in lacking:
-                try:
-                    values[field.name] = field.shape.zero()
-                except Unfit as e:
-                    raise e.at(field.stored) from None
+            values |= {field.name: None for field in lacking}
         return values if self.is_dict else self._make(values)
 
     def _make(self, values: dict[str, Any]) -> Any:
@@ -125,6 +148,7 @@ class Record(Shape):
     def write(self, value: Any) -> Any:
         if not isinstance(value, dict if self.is_dict else self.cls):
             raise wrong(self.cls.__name__, value)
+        whole = value
         if not self.is_dict and type(value) is self.cls:
             value = {f.name: getattr(value, f.name) for f in self.fields}
         else:
@@ -140,16 +164,25 @@ class Record(Shape):
                     raise Unfit("it is missing")
             except Unfit as e:
                 raise e.at(field.name) from None
+        if self.has_code and (changed := self._difference(whole, self._read(copy.deepcopy(data), RESULT))):
+            raise changes(self.cls, changed)
         return data
 
     def zero(self) -> Any:
-        return self.read({}, RESULT)
+        values = {}
+        for field in self.fields:
+            try:
+                if not field.has_default:
+                    values[field.name] = field.shape.zero()
+            except Unfit as e:
+                raise e.at(field.name) from None
+        return values if self.is_dict else self._make(values)
 
 
 _fields_of: Callable[[Any], Sequence[dataclasses.Field[Any]]] = dataclasses.fields
 
 
-def _read(field: _Field, item: Any, how: Reading) -> Any:
+def _read_field(field: _Field, item: Any, how: Reading) -> Any:
     return field.shape.zero() if item is None else field.shape.read(item, how)
 
 

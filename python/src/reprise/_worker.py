@@ -69,7 +69,7 @@ class Worker:
         self._stopped = True
         self._stop()
 
-    async def check(self) -> dict[str, Any]:
+    async def preflight(self) -> dict[str, Any]:
         """Replays the open runs with this code, and changes nothing. In the report, `fits` and `text` sum it up."""
         connection = Connection(self._settings)
         try:
@@ -95,6 +95,9 @@ class Worker:
                         raise
                     canceled = True
                     self._stop()
+                except HostError:
+                    if not canceled:
+                        raise
                 except (CallError, Error) as e:
                     raise HostError(str(e)) from None
                 else:

@@ -1,4 +1,4 @@
-"""Finds clocks, random numbers and the environment in orchestrators: `python -m reprise.lint PATH...`.
+"""Finds clocks, random numbers, sets and the environment in orchestrators: `python -m reprise.lint PATH...`.
 
 It checks each function that is declared as an orchestrator or has a parameter of the type Orchestration, and the
 functions of the same file that these call. The comment `# reprise: ignore` allows a line.
@@ -28,6 +28,8 @@ _ADVICE = {
 }
 _SEEDED = ("random.Random", "numpy.random.default_rng")  # these are fine with an argument
 _CLOCK_BY_DEFAULT = ("time.gmtime", "time.localtime", "time.ctime")  # and so are these
+_KEEP_ORDER = ("enumerate", "zip", "list", "tuple", "iter", "map", "filter", "join")
+_ORDER_FREE = ("sorted", "set", "frozenset", "any", "all", "min", "max", "sum", "len")
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -87,9 +89,19 @@ class _Module:
     def mistakes(self, function: _Function) -> Iterator[tuple[ast.expr, str]]:
         nodes = [node for statement in function.body for node in ast.walk(statement)]
         with_arguments = {node.func for node in nodes if isinstance(node, ast.Call) and (node.args or node.keywords)}
+        sets = _set_variables(function)
+        unordered = {n.args[0] for n in nodes if isinstance(n, ast.Call) and n.args and _called(n) in _ORDER_FREE}
+        loops = [n for n in nodes if isinstance(n, ast.For)]
+        in_order = [n for n in nodes if isinstance(n, ast.ListComp | ast.DictComp | ast.GeneratorExp)]
+        sources = [n.iter for n in loops] + [g.iter for n in in_order if n not in unordered for g in n.generators]
+        sources += [n.value for n in nodes if isinstance(n, ast.Starred)]
         for node in nodes:
-            if isinstance(node, ast.For | ast.comprehension) and _is_set(node.iter):
-                yield node.iter, "the order of a set differs between processes; use sorted"
+            if isinstance(node, ast.Call) and _called(node) in _KEEP_ORDER and node not in unordered:
+                sources += node.args
+        for source in sources:
+            if _is_set(source, sets):
+                yield source, "the order of a set differs between processes; use sorted"
+        for node in nodes:
             if not isinstance(node, ast.Attribute | ast.Name) or not (name := self.name_of(node)):
                 continue
             if name in (*_SEEDED, *_CLOCK_BY_DEFAULT) and node in with_arguments:
@@ -101,9 +113,37 @@ class _Module:
                 yield node, f"{name} differs on replay; use o.now()"
 
 
-def _is_set(node: ast.expr) -> bool:
-    if isinstance(node, ast.Call):
-        return isinstance(node.func, ast.Name) and node.func.id in ("set", "frozenset")
+def _called(call: ast.Call) -> str:
+    if isinstance(call.func, ast.Attribute):
+        return "join" if call.func.attr == "join" else ""
+    return call.func.id if isinstance(call.func, ast.Name) else ""
+
+
+def _set_variables(function: _Function) -> set[str]:
+    """Returns the names that get only sets in this function."""
+    values: dict[str, list[ast.expr]] = {}
+    for node in ast.walk(function):
+        if isinstance(node, ast.AnnAssign) and isinstance(node.target, ast.Name):
+            values.setdefault(node.target.id, []).append(node.annotation)
+        elif isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Name):
+            values.setdefault(node.targets[0].id, []).append(node.value)
+    sets: set[str] = set()
+    while more := {name for name, all_ in values.items() if all(_is_set(v, sets) for v in all_)} - sets:
+        sets |= more
+    return sets
+
+
+def _is_set(node: ast.expr, sets: set[str]) -> bool:
+    """Reports whether an expression is a set, or the type of one."""
+    match node:
+        case ast.Name(name):
+            return name in sets
+        case ast.Call(ast.Name(name)) | ast.Subscript(ast.Name(name)):
+            return name in ("set", "frozenset")
+        case ast.Call(ast.Attribute(owner, "union" | "intersection" | "difference" | "copy")):
+            return _is_set(owner, sets)
+        case ast.BinOp(left, ast.BitOr() | ast.BitAnd() | ast.BitXor() | ast.Sub(), right):
+            return _is_set(left, sets) or _is_set(right, sets)
     return isinstance(node, ast.Set | ast.SetComp)
 
 

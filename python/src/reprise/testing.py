@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from datetime import datetime
 
 from ._attempts import _current
-from ._bindings import Binding
+from ._bindings import Binding, last_of_each
 from ._client import Client, SyncClient, finish
 from ._connection import Connection
 from ._options import Duration, duration, time_of
@@ -27,11 +27,12 @@ _STOP_SECONDS = 10  # a fake may hang, or block its loop
 class Environment(SyncClient):
     """A node in memory that runs the given code, and a client of it. To fake an activity, pass `activity.bind(fake)`.
 
+    A later binding replaces an earlier one of the same name.
     Time jumps ahead while a call waits and no activity runs. If a run is parked or a step keeps failing, calls raise.
     """
 
     def __init__(self, code: Iterable[Binding]) -> None:
-        self._worker = Worker(code, program="test")
+        self._worker = Worker(last_of_each(code), program="test")
         self._connection = Connection({"test": True})
         self._ended: concurrent.futures.Future[None] = concurrent.futures.Future()
         self._thread = threading.Thread(target=self._serve, name="reprise-test", daemon=True)

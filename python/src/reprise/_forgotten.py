@@ -1,0 +1,152 @@
+"""Finds the coroutines and gathers that a run has made and not awaited.
+
+Code may keep one for later. It has forgotten one that it has let go of, has used as a bool, or still has at the end
+of the run. Python has no hook for the making of a coroutine or for its truth, so this module depends on CPython.
+"""
+
+import asyncio
+import gc
+import inspect
+import itertools
+import math
+import sys
+import types
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+_MAX_YOUNG_OBJECTS = 5000  # a program that has turned the collector off must not make each step slower
+
+
+@dataclass(slots=True)
+class _Entry:
+    thing: Any  # a coroutine, or a future with the attribute `awaited`
+    what: str
+    at: str
+    step: int
+    tasks: set[int]  # the numbers of those that may be meant to await it
+    tested: bool = False
+    excused: bool = False
+
+    @property
+    def awaited(self) -> bool:
+        return not is_unstarted(self.thing) if inspect.iscoroutine(self.thing) else bool(self.thing.awaited)
+
+    @property
+    def lost(self) -> bool:
+        # This entry and the call have a reference each. asyncio has one to a future that it has still to end.
+        own = 3 if isinstance(self.thing, asyncio.Future) and not self.thing.done() else 2
+        return sys.getrefcount(self.thing) <= own
+
+
+class Unawaited:
+    """What one run has still to await. It keeps these things alive, so the garbage collector decides nothing."""
+
+    def __init__(self, note: Callable[[str, str], None]) -> None:
+        self.step = 0
+        self.moved: set[int] = set()  # the tasks that have run in this step
+        self._note = note
+        self._entries: dict[int, _Entry] = {}
+
+    def next_step(self) -> None:
+        self.step, self.moved = self.step + 1, set()
+
+    def add(self, future: asyncio.Future[Any], what: str, at: str) -> None:
+        maker = getattr(asyncio.current_task(), "number", 0)
+        self._entries[id(future)] = _Entry(future, what, at, self.step, {maker})
+
+    def hand_over(self, coroutine: object, task: int) -> None:
+        """Notes the arguments of a new task, such as work that waits for a semaphore."""
+        for argument in gc.get_referents(coroutine) if self._entries else ():
+            if entry := self._entries.get(id(argument)):
+                entry.tasks = {task}
+
+    def add_coroutine(self, coroutine: Any) -> None:
+        # Only the thread of the runs notes origins of one frame.
+        origin = coroutine.cr_origin
+        if origin and len(origin) == 1 and id(coroutine) not in _taken and is_unstarted(coroutine):
+            _taken.add(id(coroutine))
+            what, at = f"a call of {coroutine.__qualname__}", f"{origin[0][0]}:{origin[0][1]}"
+            self._entries[id(coroutine)] = _Entry(coroutine, what, at, self.step, self.moved)
+
+    def find_new(self) -> None:
+        """Adds the coroutines that this step has made."""
+        for coroutine in young_coroutines():
+            self.add_coroutine(coroutine)
+
+    def mark_tested(self, thing: object, at: str) -> None:
+        if entry := self._entries.get(id(thing)):
+            entry.tested, entry.at = True, at or entry.at
+
+    def excuse(self, task: int = -1, since: float = math.inf) -> None:
+        """Lets a task that has failed leave what it has, or a block what was made since its first step."""
+        self.find_new()
+        for entry in self._entries.copy().values():
+            if (task in entry.tasks or entry.step >= since) and not entry.tested and not entry.lost:
+                entry.excused = True
+
+    def check(self, completes: bool) -> None:
+        """Notes a bug for the first thing that is forgotten. No code of the run must be ready."""
+        self.find_new()
+        if gc.get_count()[0] > _MAX_YOUNG_OBJECTS:
+            gc.collect(0)
+        for key, entry in self._entries.copy().items():
+            if entry.awaited or (entry.excused and entry.lost):
+                self._remove(key)
+            elif entry.tested:
+                self._note(f"{entry.what} is used as a bool; add await", entry.at)
+            elif not entry.excused and (completes or entry.lost):
+                self._note(f"{entry.what} is never awaited; add await", entry.at)
+
+    def clear(self) -> None:
+        for key in list(self._entries):
+            self._remove(key)
+
+    def _remove(self, key: int) -> None:
+        _taken.discard(key)
+        if is_unstarted(thing := self._entries.pop(key).thing):
+            thing.close()  # so that Python does not warn
+
+
+_taken: set[int] = set()  # the coroutines that belong to some run
+
+
+def is_unstarted(value: Any) -> bool:
+    return type(value) is types.CoroutineType and inspect.getcoroutinestate(value) == inspect.CORO_CREATED
+
+
+def young_coroutines() -> list[Any]:
+    """Returns those that were made since the last collection."""
+    # No other thread runs while we hold all young objects. One that builds a tuple would fail because of that.
+    young = itertools.chain.from_iterable(map(gc.get_objects, (0,)))
+    return list(filter(types.CoroutineType.__instancecheck__, young))
+
+
+def watch_truth(tested: Callable[[Any], None]) -> None:
+    """Gives coroutines a __bool__ that reports its use. They stay true.
+
+    Only that use tells `paid = pay(o); if paid: ship` from code that awaits later. The type is built in, so this
+    sets its slot by hand. If the type is not laid out as expected, such a run is parked at its end instead.
+    """
+    try:
+        import ctypes
+    except ImportError:
+        return
+
+    class Truth:
+        def __bool__(self) -> bool:
+            tested(self)
+            return True
+
+    def slot(cls: type, index: int) -> ctypes.c_void_p:
+        return ctypes.c_void_p.from_address(id(cls) + object.__basicsize__ + index * ctypes.sizeof(ctypes.c_void_p))
+
+    basic_size, as_number, coroutine = 2, 10, types.CoroutineType  # the fields of PyTypeObject after its head
+    if sys.implementation.name != "cpython" or slot(coroutine, basic_size).value != coroutine.__basicsize__:
+        return
+    methods = slot(Truth, as_number).value or 0
+    if slot(coroutine, as_number).value is None and id(Truth) < methods < id(Truth) + sys.getsizeof(Truth):
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(Truth))  # its methods must outlive the interpreter's end
+        gc.get_referents(vars(coroutine))[0]["__bool__"] = Truth.__bool__
+        ctypes.pythonapi.PyType_Modified(ctypes.py_object(coroutine))
+        slot(coroutine, as_number).value = methods
