@@ -1,7 +1,7 @@
 // A support agent for many tenants. README.md says how to run it.
 import {
   Activity, type Client, defineError, ExternalEvent, isOutcomeUnknown, type Orchestration, Orchestrator, type Registry, RepriseError,
-  RepriseHoldLimiter, RunCanceled, Stream,
+  HoldAll, Canceled, Stream,
 } from "@reprise-run/sdk";
 import { z } from "zod";
 import { Busy, Call, Message, type Model } from "./model.ts";
@@ -64,7 +64,7 @@ async function use(o: Orchestration, call: Call, id: string): Promise<string> {
     if (!harmless.has(call.tool)) await approve(o, call, id);
     return await UseTool.call(o, call);
   } catch (error) {
-    if (!(error instanceof RepriseError) || error instanceof RunCanceled) throw error;
+    if (!(error instanceof RepriseError) || error instanceof Canceled) throw error;
     return `${isOutcomeUnknown(error) ? "Unknown" : "Error"}: ${error.message}`;
   }
 }
@@ -83,7 +83,7 @@ export function registerAgent(worker: Registry, model: Model, shop: Shop): void 
     try {
       return await model(conversation, (text) => Output.write(attempt, { kind: "text", text }), attempt.signal);
     } catch (error) {
-      throw error instanceof Busy ? new RepriseHoldLimiter(`${error.seconds}s`, error.message) : error;
+      throw error instanceof Busy ? new HoldAll(`${error.seconds}s`, error.message) : error;
     }
   });
 }
@@ -91,7 +91,7 @@ export function registerAgent(worker: Registry, model: Model, shop: Shop): void 
 /** Starts a run, and returns its instance ID. A repetition for the same run has no effect. */
 export async function ask(client: Client, tenant: string, run: string, question: string): Promise<string> {
   const id = `${encodeURIComponent(tenant)}:${run}`; // so no tenant can name a run of another
-  await client.start(Agent, id, { tenant, question }, { join: true });
+  await client.start(Agent, id, { tenant, question }, { once: true });
   return id;
 }
 

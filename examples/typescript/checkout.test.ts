@@ -11,7 +11,7 @@ registerCheckout(node, shop);
 const { client } = node;
 
 function buy(id: string, cents = 9000) {
-  return client.start(Checkout, id, { id, cents }, { join: true });
+  return client.start(Checkout, id, { id, cents }, { once: true });
 }
 
 test("an order is paid once, however often it is placed", async () => {

@@ -1,7 +1,7 @@
 // The descriptors of activities and orchestrators: names with schemas and options, which workers and clients share.
 import { EntityContext, type Sender, type Sending } from "./entities.ts";
 import type { Header, Target } from "./frames.ts";
-import { Future, mustAwait, waitFor } from "./future.ts";
+import { executionOf, Future, mustAwait, waitFor } from "./future.ts";
 import type { ExternalEvent } from "./messages.ts";
 import { type ActivityOptions, type ChildOptions, override, type Place, type Queue } from "./options.ts";
 import type { Orchestration } from "./orchestration.ts";
@@ -53,7 +53,9 @@ export class Action<I extends MaybeSchema = undefined, O extends MaybeSchema = u
   }
 
   /** @internal */
-  begin({ execution }: Orchestration, at: string, input: unknown, options?: object, more?: object): Future<Received<O>> {
+  begin(o: Orchestration, at: string, input: unknown, options?: object, more?: object): Future<Received<O>> {
+    const execution = executionOf(o);
+    if (this.target.kind === "activity") execution.messages.set(`activity ${this.name}`, this.output); // for a result from outside
     const section = this.target.kind === "operation" ? execution.current(at).section : undefined;
     const header = { op: "start", target: this.targetWith(options), section, ...more };
     return new Future(execution, header, at, (raw) => this.output.decode(raw), execution.orPark(at, () => this.input.encode(input)));
@@ -142,7 +144,7 @@ export function send<From extends Sender, T = void>(
     from.outbox.push(message);
     return undefined as Sending<From, T>;
   }
-  const [header, body] = from.execution.orPark(at, make);
+  const [header, body] = executionOf(from).orPark(at, make);
   return waitFor(from.execution, header, at, { body, decode }) as Sending<From, T>;
 }
 

@@ -14,7 +14,8 @@ interface AttemptInfo {
   progress?: unknown;
 }
 
-const maxUnconfirmedBytes = 64 << 20;
+/** It is below the 16 MiB at which the host stops reading, which would hold up all runs. One item may be larger. */
+const maxUnconfirmedBytes = 12 << 20;
 const busyPipeBytes = 1 << 20;
 
 /** The first argument of an activity. */
@@ -92,8 +93,10 @@ export class Attempt {
 
   /** Says that the attempt is alive, and saves its progress. */
   readonly heartbeat = (progress?: unknown): void => {
+    const held = this.#heartbeat !== undefined;
     this.#heartbeat = { progress: toJson(progress, "the progress") ?? this.#heartbeat?.progress };
     if (this.#host.backlogBytes < busyPipeBytes) this.#sendHeartbeat();
+    else if (!held) this.#host.afterBacklog(() => this.#sendHeartbeat());
   };
 
   /** Reports how many units of its limiter the attempt has really used. */
@@ -111,7 +114,8 @@ export class Attempt {
       if (this.#writeError) throw this.#writeError;
       const item = encode();
       write.bytes = 256 + Buffer.byteLength(item ?? "");
-      if (this.#unconfirmedBytes + write.bytes > maxUnconfirmedBytes) throw new Error(`write to ${name}: too many items wait; await each write`);
+      const full = this.#writes.size > 0 && this.#unconfirmedBytes + write.bytes > maxUnconfirmedBytes;
+      if (full) throw new Error(`write to ${name}: too many items wait; await each write`);
       this.#sendHeartbeat();
       this.#unconfirmedBytes += write.bytes;
       this.#writes.set(++this.#lastWrite, write);

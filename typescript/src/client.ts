@@ -1,4 +1,4 @@
-import type { Orchestrator } from "./actions.ts";
+import type { Action, Orchestrator } from "./actions.ts";
 import type { EntityRef } from "./entities.ts";
 import { type Body, parseBody } from "./frames.ts";
 import { Host, type Request } from "./host.ts";
@@ -20,7 +20,7 @@ export interface MessageOptions extends CallOptions {
 
 export interface StartOptions extends CallOptions {
   /** Makes the start safe to repeat: if the ID has run with this input, you get that run instead of an error. */
-  join?: boolean;
+  once?: boolean;
   at?: Date;
   /** Cancels the run after this time. */
   timeout?: Duration;
@@ -44,7 +44,7 @@ export interface ReadOptions extends CallOptions {
 /** A run that was started. */
 export interface Run<Output> {
   readonly id: string;
-  /** Waits for the output, or throws RunFailed. */
+  /** Waits for the output, or throws Ended. */
   result(options?: CallOptions): Promise<Output>;
 }
 
@@ -52,6 +52,20 @@ export interface Run<Output> {
 export interface InstanceStatus {
   status: string;
   [field: string]: unknown;
+}
+
+/** An item of a batch whose last try has failed. */
+export interface FailedItem<Item> {
+  item: Item;
+  message: string;
+  /** The ID of its run, if it was a child. */
+  child: string | undefined;
+}
+
+interface FailedItemsPage {
+  items?: { input?: unknown; failure?: { message?: string } | null; child?: string }[] | null;
+  gone?: number;
+  cursor?: string;
 }
 
 const blobPieceBytes = 1 << 20;
@@ -93,7 +107,7 @@ export class Client implements AsyncDisposable {
     return this.#start(orchestrator, id, input, options, { event: event.name, data: event.data.embed(data) });
   }
 
-  /** Waits for the output of a run, or throws RunFailed. */
+  /** Waits for the output of a run, or throws Ended. */
   async result<O extends MaybeSchema>(orchestrator: Orchestrator<MaybeSchema, O>, id: string, options?: CallOptions): Promise<Received<O>> {
     return orchestrator.output.decode(await this.#ask("result", { ...options, id }));
   }
@@ -154,6 +168,18 @@ export class Client implements AsyncDisposable {
     }, stream.item);
   }
 
+  /** Yields the failed items of a run's batches. `each` is the step that they were given to. */
+  async *failedItems<I extends MaybeSchema>(id: string, each: Action<I, MaybeSchema>, options?: CallOptions): AsyncGenerator<FailedItem<Received<I>>, void> {
+    let page: FailedItemsPage = {};
+    let gone = 0;
+    do {
+      page = await this.do("ListFailedItems", { instanceId: id, cursor: page.cursor }, options) as FailedItemsPage;
+      gone += page.gone ?? 0;
+      for (const { input, failure, child } of page.items ?? []) yield { item: each.input.decode(input), message: failure?.message ?? "", child };
+    } while (page.cursor);
+    if (gone > 0) throw new Error(`list the failed items of ${id}: ${gone} cannot be listed, because the parts that had them were deleted`);
+  }
+
   /** Stores a file, and returns its name. Put that into an input or a result. */
   async writeBlob(content: string | Uint8Array | AsyncIterable<Uint8Array | string>, { signal }: CallOptions = {}): Promise<string> {
     const host = this.#host();
@@ -193,10 +219,10 @@ export class Client implements AsyncDisposable {
   }
 
   async #start<O extends MaybeSchema>(
-    orchestrator: Orchestrator<MaybeSchema, O>, id: string | undefined, input: unknown, { join, at, ...options }: StartOptions = {}, more?: object,
+    orchestrator: Orchestrator<MaybeSchema, O>, id: string | undefined, input: unknown, { at, ...options }: StartOptions = {}, more?: object,
   ): Promise<Run<Received<O>>> {
     const { name, version } = orchestrator;
-    const params = { ...options, ...more, name, version, id, once: join, at: timeOf(at) };
+    const params = { ...options, ...more, name, version, id, at: timeOf(at) };
     const started = await this.#ask("start", params, orchestrator.input.encode(input)) as string;
     return { id: started, result: (callOptions) => this.result(orchestrator, started, callOptions) };
   }

@@ -73,7 +73,7 @@ export class Dispatcher {
   #run(to: number, fact: Frame): void {
     const { name, version, info } = fact.header;
     const { descriptor, fn, at } = bound(this.#bindings.orchestrators, keyOf(name, version));
-    const execution = new Execution(to, info as RunInfo);
+    const execution = new Execution(to, info as RunInfo, (frame) => this.#host.write(frame));
     this.#runs.set(to, execution);
     this.#stepping = execution;
     execution.begin(fact, () => {
@@ -112,9 +112,10 @@ export class Dispatcher {
   }
 
   #fits({ header: { run = 0, kind = "", name = "" }, body }: Frame): undefined {
+    const { activities, operations } = this.#bindings;
     const codec = kind === "state"
-      ? this.#bindings.operations.values().find(({ descriptor }) => descriptor.entity.name === name)?.descriptor.entity.state
-      : this.#runs.get(run)?.messages.get(`${kind} ${name}`);
+      ? operations.values().find(({ descriptor }) => descriptor.entity.name === name)?.descriptor.entity.state
+      : this.#runs.get(run)?.messages.get(`${kind} ${name}`) ?? (kind === "activity" ? activities.get(name)?.descriptor.output : undefined);
     codec?.decode(parseBody(body));
   }
 

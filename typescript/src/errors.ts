@@ -60,9 +60,9 @@ export function defineError<S extends MaybeSchema = undefined>(code: string, opt
 }
 
 /** The run, the scope or the step was canceled. A catch must rethrow it. */
-export const RunCanceled = defineError("reprise.canceled");
+export const Canceled = defineError("reprise.canceled");
 /** A time limit has passed. */
-export const TimedOut = defineError("reprise.timeout");
+export const Timeout = defineError("reprise.timeout");
 /** An undo of a saga has failed. */
 export const CompensationError = defineError("reprise.compensation");
 /** Too many items of a batch have failed. */
@@ -85,8 +85,8 @@ export class RequestError extends RepriseError {
 }
 
 /** The awaited run has failed, or was canceled or terminated. The codes and the data are those of its error. */
-export class RunFailed extends RepriseError {
-  override name = "RunFailed";
+export class Ended extends RepriseError {
+  override name = "Ended";
   readonly status: string;
 
   constructor(failure: Failure & { status: string }) {
@@ -96,13 +96,13 @@ export class RunFailed extends RepriseError {
 }
 
 /** Fails the call of an activity without a retry. */
-export class RepriseDoNotRetry extends Error {
-  override name = "RepriseDoNotRetry";
+export class NonRetryable extends Error {
+  override name = "NonRetryable";
 }
 
 /** Sets the delay before the next attempt of an activity. */
-export class RepriseRetryAfter extends Error {
-  override name = "RepriseRetryAfter";
+export class RetryAfter extends Error {
+  override name = "RetryAfter";
   readonly delay: Duration;
 
   constructor(delay: Duration, message: string, options?: ErrorOptions) {
@@ -112,8 +112,8 @@ export class RepriseRetryAfter extends Error {
 }
 
 /** Makes all calls that use the limiter of this activity wait. */
-export class RepriseHoldLimiter extends RepriseRetryAfter {
-  override name = "RepriseHoldLimiter";
+export class HoldAll extends RetryAfter {
+  override name = "HoldAll";
 }
 
 /** The failures behind errors from the host. A ref is valid only for its owner, a run or an attempt. */
@@ -127,7 +127,7 @@ export function stepError(failure: Failure, owner: unknown): RepriseError {
 
 export function requestError(failure: Failure, owner: unknown): RepriseError {
   const { message, code, codes, data, status } = failure;
-  const error = status ? new RunFailed({ ...failure, status }) : new RequestError(message, { code, codes, data });
+  const error = status ? new Ended({ ...failure, status }) : new RequestError(message, { code, codes, data });
   origins.set(error, { failure, owner });
   return error;
 }
@@ -137,10 +137,11 @@ const maxCauses = 16;
 /** Returns what the host learns of a thrown value. */
 export function failureOf(error: unknown, owner?: unknown, depth = 0): Failure {
   if (!isError(error)) return { message: typeof error === "string" ? error.toWellFormed() : inspect(error) };
-  const message = (error.name === "Error" || error.name.startsWith("Reprise") ? error.message || error.name : String(error)).toWellFormed();
+  const message = (error.name === "Error" || isOurs(error) ? error.message || error.name : String(error)).toWellFormed();
   const origin = origins.get(error);
   if (origin) {
-    const { ref, data, nonRetryable } = origin.failure;
+    const { ref, nonRetryable } = origin.failure;
+    const data = withDigits(origin.failure.data);
     // The code of a call, such as "overloaded", is not the answer of the activity that made the call.
     const code = error instanceof RequestError && error.code === origin.failure.codes?.at(-1) ? undefined : origin.failure.code;
     return { message: error.message, code, data, nonRetryable, ref: origin.owner === owner ? ref : undefined };
@@ -148,9 +149,9 @@ export function failureOf(error: unknown, owner?: unknown, depth = 0): Failure {
   const failure: Failure = { message };
   if (error.cause !== undefined && depth < maxCauses) failure.cause = failureOf(error.cause, owner, depth + 1);
   if (error instanceof RepriseError) return { ...failure, code: error.code, data: error.data };
-  if (error instanceof RepriseDoNotRetry) return { ...failure, nonRetryable: true };
-  if (error instanceof RepriseHoldLimiter) return { ...failure, holdAll: error.delay };
-  if (error instanceof RepriseRetryAfter) return { ...failure, retryAfter: error.delay };
+  if (error instanceof NonRetryable) return { ...failure, nonRetryable: true };
+  if (error instanceof HoldAll) return { ...failure, holdAll: error.delay };
+  if (error instanceof RetryAfter) return { ...failure, retryAfter: error.delay };
   return { ...failure, stack: error.stack?.toWellFormed() };
 }
 
@@ -184,6 +185,17 @@ function codesOf(error: unknown): readonly string[] {
     if (error instanceof RepriseError) return error.codes;
   }
   return [];
+}
+
+/** The data of an error passes through unchanged, also with an integer that no number can hold. */
+function withDigits(data: unknown): unknown {
+  if (typeof data === "bigint") return (JSON as JSON & { rawJSON(text: string): unknown }).rawJSON(String(data));
+  if (typeof data !== "object" || data === null) return data;
+  return Array.isArray(data) ? data.map(withDigits) : Object.fromEntries(Object.entries(data).map(([key, item]) => [key, withDigits(item)]));
+}
+
+function isOurs(error: Error): boolean {
+  return error.name === "RepriseError" || error instanceof NonRetryable || error instanceof RetryAfter;
 }
 
 function isError(value: unknown): value is Error {

@@ -1,9 +1,10 @@
 // One run of an orchestrator, in lock step with the host. Each fact opens a step, in which the code runs until nothing of it is
 // ready. The step's commands go to the host together, or not at all if the step has met a bug.
-import { bugOf, failureOf, failureOrBug, isDeliberate, stepError, unfitOrBug } from "./errors.ts";
+import { bugOf, Canceled, failureOf, failureOrBug, isDeliberate, stepError, unfitOrBug } from "./errors.ts";
 import { type Body, encodeFrame, type Failure, type Frame, type Header, parseBody } from "./frames.ts";
-import { ambient } from "./guards.ts";
+import { ambient, fateOf, type Node, nodeOf, Promises } from "./promises.ts";
 import { checkJson, type Codec, type MaybeSchema } from "./schema.ts";
+import { Waits } from "./waits.ts";
 
 export interface RunInfo {
   instanceId: string;
@@ -15,30 +16,27 @@ export interface RunInfo {
 }
 
 /** The run itself, or a function in it that the host runs as a scope, a saga or the like. */
-export interface Block {
+export class Block {
   readonly execution: Execution;
   readonly id: number;
   /** The number of the critical section around it. */
-  readonly section?: number | undefined;
-  /** Counts the calls of Promise.all that have failed, and still have pending cases. The block may end without these. */
-  abandoned?: number;
-}
+  readonly section: number | undefined;
+  /** The calls of Promise.all that have failed, and still have pending members. */
+  readonly leftovers = new Set<Node>();
+  /** The lines of the calls of `o.go` that nothing has awaited yet. */
+  readonly branches = new Set<{ at: string }>();
+  ended = false;
 
-/** A command that the host will resume. */
-interface Waiting {
-  block: Block;
-  at: string;
-  /** Its block may end without it. */
-  optional: boolean;
-  decode(raw: unknown): unknown;
-  resolve(value: unknown): void;
-  reject(error: unknown): void;
+  constructor(execution: Execution, id: number, section?: number) {
+    this.execution = execution;
+    this.id = id;
+    this.section = section;
+  }
 }
 
 export interface WaitOptions<T> {
   body?: Body;
   decode?: (raw: unknown) => T;
-  optional?: boolean;
 }
 
 /** What the step says in its idle frame. */
@@ -52,10 +50,13 @@ interface Answer {
 type Callback = (fact: Frame) => Answer | undefined;
 
 const notDurable = "an orchestrator must not wait for real I/O, a real timer or a promise of its own; use an activity, o.sleep or o.waitUntil";
+const notAwaited = "nothing awaits this call; await it at once, or start it with o.go or o.background";
+const leftPending = "this still waits when its block returns; await the function that it is in, or use start or o.background";
 
 export class Execution {
   info: RunInfo;
-  readonly root: Block = { execution: this, id: 0 };
+  readonly root: Block = new Block(this, 0);
+  readonly promises = new Promises();
   /** The functions of blocks, maps and handlers, by the number of their command. */
   readonly callbacks = new Map<number, Callback>();
   /** The values that the code expects, by kind and name. */
@@ -63,28 +64,37 @@ export class Execution {
   stepping = false;
 
   readonly #to: number;
+  readonly #send: (frame: Buffer) => void;
   #now = 0;
   #lastId = 0;
   #lastAt = "";
-  readonly #waits = new Map<number, Waiting>();
+  readonly #waits = new Waits();
+  /** The blocks that have leftovers. */
+  readonly #untidy = new Set<Block>();
+  /** The blocks whose functions have succeeded, with the commands that end them after their leftovers. */
+  readonly #returning = new Map<Block, () => void>();
+  /** The errors of withdrawn waits, with their lines. */
+  readonly #withdrawals = new WeakMap<object, string>();
   readonly #conditions = new Map<number, { block: Block; ready: () => boolean }>();
   /** Each block that has begun and not returned, except the run itself, accounts for one of the waits. */
-  #openBlocks = 0;
+  readonly #blocks = new Map<number, Block>();
   #ended = false;
+  #succeeded = false;
 
   #commands: Buffer[] = [];
   #answer: Answer = {};
   #readOnly = false;
   #toldOfNow = false;
-  #succeeded = false;
+  /** The host waits for an idle frame. */
+  #asked = false;
 
   #bug: Failure | undefined;
   /** The bugs that the step has, unless the code makes up for them before it is idle. */
   readonly #demands = new Set<Failure>();
-  readonly #unhandled = new Map<object, unknown>();
   #realWorkAt: string | undefined;
 
-  constructor(to: number, info: RunInfo) {
+  constructor(to: number, info: RunInfo, send: (frame: Buffer) => void) {
+    this.#send = send;
     this.#to = to;
     this.info = info;
   }
@@ -95,7 +105,8 @@ export class Execution {
     if (info) this.info = info as RunInfo; // a fork begins
     this.#now = now;
     this.#toldOfNow = false;
-    this.stepping = true;
+    this.stepping = this.#asked = true;
+    this.promises.beginStep();
     try {
       if (start) start();
       else if (op === "resume") this.#resume(id, fact);
@@ -107,27 +118,31 @@ export class Execution {
 
   /** Closes the step, when its microtasks have run. */
   settle(): void {
+    const forgotten = this.promises.endStep();
+    if (forgotten !== undefined) this.demand(forgotten, notAwaited);
+    const loser = this.#waits.loser(this.promises);
+    if (loser) this.demand(loser.at, "this wait has lost a race of promises, and would swallow the next message; use o.race or o.within");
+    try {
+      if (this.#untidy.size > 0) this.#tidy();
+    } catch (error) {
+      this.#bug ??= bugOf(error);
+    }
     for (const [id, { block, ready }] of this.#conditions) {
       try {
         if (!this.onlyReading(block, ready)) continue;
         this.#conditions.delete(id);
-        this.command(block, { op: "met", of: [id] }, this.#waits.get(id)?.at ?? "");
+        this.command(block, { op: "met", of: [id] }, this.#waits.open.get(id)?.at ?? "");
       } catch (error) {
         this.#bug ??= bugOf(error);
       }
     }
     this.stepping = false;
     this.#bug ??= this.#demands.values().next().value;
-    if (!this.#ended && !this.#answer.err?.unfit && this.#waits.size <= this.#openBlocks) this.waitedForRealWork();
+    if (!this.#ended && !this.#answer.err?.unfit && this.#waits.open.size <= this.#blocks.size) this.waitedForRealWork();
   }
 
   /** Returns the frames of the step. Call it after Node.js has reported the step's unhandled rejections. */
   finish(): Buffer[] {
-    if (this.#succeeded && this.#unhandled.size > 0) {
-      const error = this.#unhandled.values().next().value;
-      const at = bugOf(error).at ?? this.#lastAt;
-      this.park(at, `a function has failed, and nothing has awaited it: ${failureOf(error).message}`);
-    }
     const { id, err, body }: Answer = this.#bug ? { err: this.#bug } : this.#answer;
     const frames = this.#bug ? [] : this.#commands;
     frames.push(encodeFrame({ op: "idle", to: this.#to, id, err }, body));
@@ -139,7 +154,7 @@ export class Execution {
     }
     this.#commands = [];
     this.#answer = {};
-    this.#succeeded = false;
+    this.#asked = false;
     return frames;
   }
 
@@ -168,15 +183,18 @@ export class Execution {
     const id = ++this.#lastId;
     this.#commands.push(encodeFrame({ ...header, to: this.#to, id, in: block.id, at }, body));
     this.#lastAt = at;
+    if (header.op === "timer") this.#waits.passive.set(id, "timer");
+    if (header.op === "event" || header.op === "update") this.#waits.passive.set(id, "message");
     return id;
   }
 
   /** Adds a command that waits. */
   wait<T>(block: Block, header: Header, at: string, options: WaitOptions<T> = {}): { id: number; result: Promise<T> } {
-    const { body, decode = () => undefined, optional = false } = options;
+    const { body, decode = () => undefined } = options;
     const id = this.command(block, header, at, body);
     const { promise, resolve, reject } = Promise.withResolvers<T>();
-    this.#waits.set(id, { block, at, optional, decode, resolve, reject });
+    const { op, kind, of = [] } = header as Header & { of?: number[] };
+    this.#waits.add({ id, block, at, op, of, node: nodeOf(promise), background: kind === "background", decode, resolve, reject });
     return { id, result: promise };
   }
 
@@ -199,22 +217,28 @@ export class Execution {
   enter<T>(block: Block, at: string, fn: () => T | PromiseLike<T>, succeed: (value: T) => Body): void {
     const end = (outcome: () => void) => {
       if (!this.stepping) return this.waitedForRealWork();
-      if (block === this.root) this.#ended = true;
-      else this.#openBlocks--;
       try {
         outcome();
       } catch (error) {
         this.#bug ??= bugOf(error);
       }
     };
-    if (block !== this.root) this.#openBlocks++;
+    if (block !== this.root) this.#blocks.set(block.id, block);
     ambient.run(block, () => {
-      (async () => await fn())().then(
+      const outcome = (async () => await fn())();
+      const opener = this.#waits.open.get(block.id);
+      if (opener && !opener.background) nodeOf(outcome).waiters.push(opener.node);
+      else nodeOf(outcome).wanted = true;
+      outcome.then(
         (value) => end(() => this.succeed(block, { op: "return" }, at, succeed(value))),
         (error: unknown) => end(() => {
+          const withdrawn = this.#withdrawals.get(error as object);
+          if (withdrawn && fateOf(nodeOf(outcome)).is === "wanted") {
+            this.park(withdrawn, "a failed Promise.all has canceled this wait, but the code awaits it again; start it with o.go");
+          }
           const err = failureOrBug(error, this);
           if (err.bug) this.#bug ??= err;
-          else this.command(block, { op: "return", err }, at);
+          else this.#end(block, { op: "return", err }, at);
         }),
       );
     });
@@ -222,10 +246,63 @@ export class Execution {
 
   /** Ends a block without an error. It must not leave work behind by accident. */
   succeed(block: Block, header: Header, at: string, body: Body): void {
-    const pending = block.abandoned ? undefined : this.#waits.values().find((wait) => wait.block === block && !wait.optional);
-    if (pending) this.demand(pending.at, "this still waits when its block returns; await the function that it is in, or use start or o.background");
+    const end = () => {
+      const pending = this.#waits.open.values().find((wait) => wait.block === block && !wait.background)
+        ?? this.promises.chains.values().find((chain) => chain.block === block);
+      if (pending) this.demand(pending.at, leftPending);
+      for (const branch of block.branches) this.demand(branch.at, "nothing has awaited this when its block returns; await it, or use o.background");
+      this.#end(block, header, at, body);
+    };
+    if (this.#untidy.has(block)) this.#returning.set(block, end);
+    else end();
+  }
+
+  #end(block: Block, header: Header, at: string, body?: Body): void {
     this.command(block, header, at, body);
-    if (block === this.root) this.#ended = this.#succeeded = true;
+    if (block === this.root) [this.#ended, this.#succeeded] = [true, !header.err];
+    else this.#blocks.delete(block.id);
+    block.ended = true;
+    this.#untidy.delete(block); // the host cancels the rest
+    this.#returning.delete(block);
+  }
+
+  leaveBehind(block: Block, group: Node): void {
+    block.leftovers.add(group);
+    if (!block.ended) this.#untidy.add(block);
+  }
+
+  /**
+   * Looks after the members of a Promise.all whose failure the code has caught. They take no more messages. Their work goes
+   * on, and a block waits for that before it succeeds, but not for their timers and conditions.
+   */
+  #tidy(): void {
+    const abandoned = new Set(this.#waits.abandoned());
+    const needed = new Set(this.#waits.open.values().flatMap((wait) => (abandoned.has(wait) ? [] : wait.of)));
+    const leaving = new Set(this.#returning.keys());
+    for (const wait of abandoned) {
+      const inner = this.#blocks.get(wait.id); // it is older than the waits in it
+      const leaves = leaving.has(wait.block);
+      if (leaves && inner) leaving.add(inner);
+      if (wait.withdrawn || wait.block.ended) continue;
+      const futures = wait.of.filter((id) => !needed.has(id) && (leaves ? this.#waits.passive.has(id) : this.#waits.passive.get(id) === "message"));
+      for (const id of futures) {
+        this.command(wait.block, { op: "cancel", of: [id] }, wait.at);
+        this.#waits.canceled.add(id);
+      }
+      const condition = leaves && this.#conditions.delete(wait.id);
+      if (condition) this.command(wait.block, { op: "met", of: [wait.id] }, wait.at);
+      wait.withdrawn = futures.length > 0 || condition;
+    }
+    for (const block of this.#untidy) {
+      const end = this.#returning.get(block);
+      if (end && !abandoned.values().some((wait) => wait.block === block)) end();
+      else if (!end && block.leftovers.size === 0) this.#untidy.delete(block);
+    }
+  }
+
+  /** Reports whether a failed Promise.all has canceled a future of a message. */
+  isWithdrawn(future: number): boolean {
+    return this.#waits.canceled.has(future) && this.#waits.passive.get(future) === "message";
   }
 
   /** Runs fn for the code. If it throws, the run is parked, even if the code catches the error. */
@@ -239,7 +316,17 @@ export class Execution {
   }
 
   park(at: string, why: string): void {
-    this.#bug ??= bugAt(at, why);
+    this.#report(bugAt(at, why));
+  }
+
+  parkIfBug(error: unknown): void {
+    if (!isDeliberate(error)) this.#report(bugOf(error));
+  }
+
+  /** Between two steps, the next fact may be days away, so the host hears of a bug at once. */
+  #report(bug: Failure): void {
+    if (!this.#bug && !this.#asked) this.#send(encodeFrame({ op: "broken", to: this.#to, err: bug }));
+    this.#bug ??= bug;
   }
 
   /** Parks the run at the end of the step, unless the returned function is called before. */
@@ -249,14 +336,11 @@ export class Execution {
     return () => void this.#demands.delete(bug);
   }
 
-  /** The code may still await a function that has failed. A bug in it need not wait for that. */
-  rejected(promise: object, error: unknown): void {
-    if (isDeliberate(error)) this.#unhandled.set(promise, error);
-    else this.#bug ??= bugOf(error);
-  }
-
-  handled(promise: object): void {
-    this.#unhandled.delete(promise);
+  /** Nothing has handled an error by the end of its step. No further step may rely on the work that has failed. */
+  rejected(error: unknown): void {
+    this.parkIfBug(error);
+    if (error instanceof Canceled || (this.#ended && !this.#succeeded)) return;
+    this.park(bugOf(error).at ?? this.#lastAt, `this has failed, and nothing has awaited it: ${failureOf(error).message}`);
   }
 
   beganRealWork(at: string, isBug: boolean): void {
@@ -276,14 +360,15 @@ export class Execution {
   }
 
   #resume(id: number, { header, body }: Frame): void {
-    const wait = known(this.#waits.get(id), id);
-    this.#waits.delete(id);
+    const wait = known(this.#waits.open.get(id), id);
+    this.#waits.delete(wait);
     this.#conditions.delete(id);
     this.callbacks.delete(id);
     this.#lastAt = wait.at;
     ambient.run(wait.block, () => {
-      if (header.err) {
-        const error = stepError(header.err, this);
+      if (header.err || (wait.withdrawn && wait.op === "until")) {
+        const error = header.err ? stepError(header.err, this) : new Canceled("the wait was canceled");
+        if (wait.withdrawn) this.#withdrawals.set(error, wait.at);
         error.stack = `${String(error)}\n    at ${wait.at}:1`; // its own stack has only this package
         return wait.reject(error);
       }

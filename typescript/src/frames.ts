@@ -68,7 +68,19 @@ export function encodeFrame(header: Header, body: Body = ""): Buffer {
 }
 
 export function parseBody(body: Buffer): unknown {
-  return body.length > 0 ? JSON.parse(body.toString()) : undefined;
+  return body.length > 0 ? parseJson(body.toString()) : undefined;
+}
+
+const longInteger = /[:,[\s-]\d{16}|^\d{16}/;
+
+/** An integer that would not survive as a number becomes a bigint, which then fits no schema. */
+function parseJson(text: string): unknown {
+  return longInteger.test(text) ? JSON.parse(text, keepDigits) : JSON.parse(text);
+}
+
+function keepDigits(_key: string, value: unknown, { source = "" }: { source?: string } = {}): unknown {
+  const rounded = typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) && String(value) !== source;
+  return rounded ? BigInt(source) : value;
 }
 
 /** Cuts the chunks of a pipe into frames. It copies a large frame only when all of it is there. */
@@ -87,7 +99,7 @@ export class FrameReader {
       this.#needBytes = lengthsBytes + (rest.length < lengthsBytes ? 0 : rest.readUInt32LE(0) + rest.readUInt32LE(4));
       if (rest.length < this.#needBytes) break;
       const bodyStart = lengthsBytes + rest.readUInt32LE(0);
-      const header = JSON.parse(rest.toString("utf8", lengthsBytes, bodyStart)) as Header;
+      const header = parseJson(rest.toString("utf8", lengthsBytes, bodyStart)) as Header;
       frames.push({ header, body: rest.subarray(bodyStart, this.#needBytes) });
       rest = rest.subarray(this.#needBytes);
     }

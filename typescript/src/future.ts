@@ -1,5 +1,6 @@
 import type { Block, Execution, WaitOptions } from "./execution.ts";
 import type { Body, Header } from "./frames.ts";
+import { nodeOf } from "./promises.ts";
 import { here } from "./site.ts";
 
 type Then<T, R> = ((value: T) => R | PromiseLike<R>) | null;
@@ -7,25 +8,33 @@ type Then<T, R> = ((value: T) => R | PromiseLike<R>) | null;
 /** A step, a timer or a message that is under way. Await it when you need its result, or pass it to `o.race`. */
 export class Future<T> implements PromiseLike<T> {
   /** @internal */
-  readonly id: number;
-  /** @internal */
   readonly execution: Execution;
   /** @internal */
   readonly decode: (raw: unknown) => T;
   readonly #at: string;
+  readonly #header: Header;
+  #id: number;
 
   /** @internal */
   constructor(execution: Execution, header: Header, at: string, decode: (raw: unknown, id: number) => T, body?: Body) {
     this.execution = execution;
-    this.id = execution.command(execution.current(at), header, at, body);
-    this.decode = (raw) => decode(raw, this.id);
+    this.#id = execution.command(execution.current(at), header, at, body);
+    this.decode = (raw) => decode(raw, this.#id);
+    this.#header = header;
     this.#at = at;
+  }
+
+  /** @internal If a failed Promise.all has canceled the wait for a message, code that still has the future gets a new one. */
+  get id(): number {
+    const { execution } = this;
+    if (execution.isWithdrawn(this.#id)) this.#id = execution.command(execution.current(this.#at), this.#header, this.#at);
+    return this.#id;
   }
 
   /** The host learns only now that the code waits, because a future that nobody awaits takes no message. */
   then<A = T, B = never>(onValue?: Then<T, A>, onError?: Then<unknown, B>): Promise<A | B> {
     const { execution, id, decode } = this;
-    return execution.wait(execution.current(this.#at), { op: "await", of: [id] }, this.#at, { decode, optional: true }).result.then(onValue, onError);
+    return execution.wait(execution.current(this.#at), { op: "await", of: [id] }, this.#at, { decode }).result.then(onValue, onError);
   }
 
   /** Cancels the work. A step that still succeeds has its result. */
@@ -47,6 +56,29 @@ export function waitFor<T = void>(execution: Execution, header: Header, at: stri
 
 export function mustAwait<T>(execution: Execution, at: string, result: Promise<T>): Promise<T> {
   return new Wait(result, execution.demand(at, "nothing awaits this; await it, or use start"));
+}
+
+/** Runs a function beside its caller. The code must await it before the block returns. */
+export function branch<T>(block: Block, at: string, fn: () => T | PromiseLike<T>): Promise<T> {
+  const { execution, branches } = block;
+  const result = (async () => await fn())();
+  const entry = { at };
+  const check = () => {
+    if (!execution.stepping) execution.waitedForRealWork(at);
+  };
+  branches.add(entry);
+  nodeOf(result).wanted = true;
+  result.then(check, (error: unknown) => {
+    check();
+    execution.parkIfBug(error);
+  });
+  return new Wait(result, () => void branches.delete(entry));
+}
+
+/** Returns the execution of the first argument of a step, which untyped code easily forgets. */
+export function executionOf(o: { execution: Execution } | undefined): Execution {
+  if (o?.execution) return o.execution;
+  throw new TypeError("the first argument must be the orchestration, as in Charge.call(o, input)");
 }
 
 /** Returns the numbers of futures. */

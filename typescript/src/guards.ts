@@ -1,20 +1,20 @@
 // Watches what orchestrators do with JavaScript's own tools. Code outside a run is never affected.
-import { AsyncLocalStorage, createHook } from "node:async_hooks";
-import type { Block, Execution } from "./execution.ts";
-import { callSites, here, isOwn, lineOf } from "./site.ts";
-
-/** The block to which the running code belongs. It follows each await. */
-export const ambient = new AsyncLocalStorage<Block | undefined>();
+import { createHook } from "node:async_hooks";
+import type { Block } from "./execution.ts";
+import { ambient, nodeOf } from "./promises.ts";
+import { callSites, checkSitesAreKnown, here, siteOf } from "./site.ts";
 
 let installed = false;
 
 /** A process that runs no orchestrator keeps its globals as they are. */
 export function installGuards(): void {
   if (installed) return;
+  checkSitesAreKnown();
   installed = true;
   guardRace("race");
   guardRace("any");
-  watchAll();
+  watchGroup("all");
+  watchGroup("allSettled");
   watchFetch();
   catchRejections();
   createHook({ init: onResource, trackPromises: false }).enable();
@@ -27,7 +27,7 @@ function steppingBlock(): Block | undefined {
 
 type Combinator = (this: PromiseConstructor, values: Iterable<unknown>) => Promise<unknown>;
 
-function replace(name: "race" | "any" | "all", wrap: (native: Combinator) => Combinator): void {
+function replace(name: "race" | "any" | "all" | "allSettled", wrap: (native: Combinator) => Combinator): void {
   const value = Object.defineProperty(wrap(Reflect.get(Promise, name)), "name", { value: name });
   Object.defineProperty(Promise, name, { value });
 }
@@ -44,43 +44,52 @@ function guardRace(name: "race" | "any"): void {
   });
 }
 
-/**
- * Promise.all rejects at the first error, and the code has not forgotten the work that is then still pending. It also shows a
- * wait for real I/O beside a durable one: such a case ends between two steps.
- */
-function watchAll(): void {
-  replace("all", (native) => function (values) {
+/** A group must not hide a bug of a member, or a wait for real I/O. And a failed Promise.all leaves its other members behind. */
+function watchGroup(name: "all" | "allSettled"): void {
+  replace(name, (native) => function group(values) {
     const block = steppingBlock();
     if (!block) return native.call(this, values);
-    const at = here();
-    const check = () => {
-      if (!block.execution.stepping) block.execution.waitedForRealWork(at);
+    const { execution } = block;
+    const { at, owner } = siteOf(callSites(1, group)[0]);
+    const members = Array.from(values, (value) => Promise.resolve(value));
+    const outcome = native.call(this, members);
+    const node = nodeOf(outcome);
+    let pending = members.length;
+    const onEnd = () => {
+      if (--pending === 0) block.leftovers.delete(node);
+      if (owner === "user" && !execution.stepping) execution.waitedForRealWork(at);
     };
-    const cases = Array.from(values, (value) => Promise.resolve(value));
-    if (isOwn(at)) for (const each of cases) each.then(check, check);
-    return native.call(this, cases).catch((error: unknown) => {
-      block.abandoned = (block.abandoned ?? 0) + 1;
-      void Promise.allSettled(cases).then(() => (block.abandoned = (block.abandoned ?? 1) - 1));
+    for (const member of members) {
+      nodeOf(member).waiters.push(node);
+      member.then(onEnd, (error: unknown) => {
+        onEnd();
+        if (owner === "user") execution.parkIfBug(error);
+      });
+    }
+    const result = outcome.catch((error: unknown) => {
+      node.failed = true;
+      if (pending > 0) execution.leaveBehind(block, node);
       throw error;
     });
+    if (owner === "user") execution.promises.mustAwait(nodeOf(result), at);
+    return result;
   });
 }
 
 /** A listener would not do: it would hide the rejections of other code, and other listeners would end the process for ours. */
 function catchRejections(): void {
-  const owners = new WeakMap<object, Execution>();
+  const ours = new WeakSet<object>();
   const emit = Reflect.get(process, "emit") as (this: unknown, ...args: unknown[]) => boolean;
   Reflect.set(process, "emit", function (this: unknown, ...args: unknown[]): boolean {
     const [event, first, second] = args;
     if (event === "unhandledRejection") {
       const execution = ambient.getStore()?.execution;
       if (execution) {
-        owners.set(second as object, execution);
-        execution.rejected(second as object, first);
+        ours.add(second as object);
+        execution.rejected(first);
         return true;
       }
-    } else if (event === "rejectionHandled" && owners.has(first as object)) {
-      owners.get(first as object)?.handled(first as object);
+    } else if (event === "rejectionHandled" && ours.has(first as object)) {
       return true;
     }
     return emit.apply(this, args);
@@ -106,10 +115,9 @@ const realWork = new Set(["fetch", "Timeout", "Immediate", "FSREQPROMISE", "FSRE
 function onResource(_id: number, type: string): void {
   const execution = steppingBlock()?.execution;
   if (!execution) return;
-  const sites = callSites(64, onResource).filter((site) => site.getFileName());
-  const fileOf = (site: NodeJS.CallSite) => site.getFileName() ?? "";
-  if (sites.some((site) => fileOf(site).startsWith("node:internal/console"))) return;
-  const outside = sites.filter((site) => !fileOf(site).startsWith("node:") && fileOf(site) !== __filename);
-  const own = outside.find((site) => isOwn(fileOf(site)));
-  if (own) execution.beganRealWork(lineOf(own), own === outside[0] && realWork.has(type));
+  const sites = callSites(64, onResource).map(siteOf);
+  if (sites.some(({ at }) => at.startsWith("node:internal/console"))) return;
+  const outside = sites.filter(({ owner }) => owner === "user" || owner === "library");
+  const own = outside.find(({ owner }) => owner === "user");
+  if (own) execution.beganRealWork(own.at, own === outside[0] && realWork.has(type));
 }

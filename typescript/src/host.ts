@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { requestError } from "./errors.ts";
 import { type Body, encodeFrame, type Frame, FrameReader, type Header } from "./frames.ts";
-import { ambient } from "./guards.ts";
+import { ambient } from "./promises.ts";
 import { checkJson } from "./schema.ts";
 
 /* eslint-disable @typescript-eslint/no-require-imports -- the package is built as CommonJS */
@@ -99,6 +99,11 @@ export class Host {
     return this.#input.writableLength;
   }
 
+  /** Calls fn when the pipe has taken all that waits now. "drain" might never come while other code keeps writing. */
+  afterBacklog(fn: () => void): void {
+    if (!this.gone.aborted) this.#input.write("", fn);
+  }
+
   send(header: Header, body?: Body): void {
     this.write(encodeFrame(header, body));
   }
@@ -164,6 +169,16 @@ export class Host {
       return await reply;
     } finally {
       left.abort();
+    }
+  }
+
+  /** Waits for a request in the background. */
+  async keepAliveFor(reply: Promise<unknown> | undefined): Promise<void> {
+    if (++this.#awaited === 1) this.#keepAlive(true);
+    try {
+      await reply;
+    } finally {
+      if (--this.#awaited === 0 && !this.gone.aborted) this.#keepAlive(false);
     }
   }
 

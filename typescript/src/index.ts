@@ -2,12 +2,12 @@ export { Activity, Orchestrator } from "./actions.ts";
 export type { Action, ActivityDefinition, OrchestratorDefinition, Placement, Signature } from "./actions.ts";
 export type { Attempt } from "./attempt.ts";
 export { Client } from "./client.ts";
-export type { CallOptions, InstanceStatus, MessageOptions, ReadOptions, Run, StartOptions } from "./client.ts";
+export type { CallOptions, FailedItem, InstanceStatus, MessageOptions, ReadOptions, Run, StartOptions } from "./client.ts";
 export { Entity } from "./entities.ts";
 export type { EntityContext, EntityRef, Sender } from "./entities.ts";
 export {
-  BatchError, CompensationError, defineError, isOutcomeUnknown, OutcomeUnknown, RepriseDoNotRetry, RepriseError, RepriseHoldLimiter,
-  RepriseRetryAfter, RequestError, ResultPending, RunCanceled, RunFailed, TimedOut,
+  BatchError, Canceled, CompensationError, defineError, Ended, HoldAll, isOutcomeUnknown, NonRetryable, OutcomeUnknown, RepriseError,
+  RequestError, ResultPending, RetryAfter, Timeout,
 } from "./errors.ts";
 export type { CodedError, ErrorClass } from "./errors.ts";
 export type { Future } from "./future.ts";

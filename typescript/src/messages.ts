@@ -2,11 +2,11 @@
 import { checkName, send, type Signature } from "./actions.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Sender, Sending } from "./entities.ts";
-import { failureOf, failureOrBug, RunCanceled, TimedOut, unfitOrBug } from "./errors.ts";
+import { failureOf, failureOrBug, Canceled, Timeout, unfitOrBug } from "./errors.ts";
 import type { Execution } from "./execution.ts";
 import { parseBody } from "./frames.ts";
-import { Future, mustAwait, waitFor } from "./future.ts";
-import { ambient } from "./guards.ts";
+import { executionOf, Future, mustAwait, waitFor } from "./future.ts";
+import { ambient } from "./promises.ts";
 import type { Duration } from "./options.ts";
 import type { Orchestration } from "./orchestration.ts";
 import { type Args, Codec, type MaybeSchema, type Received, type Returned, type Schema, type Sent } from "./schema.ts";
@@ -33,7 +33,7 @@ export class ExternalEvent<S extends MaybeSchema = undefined> {
     const future = this.#receive(o, at);
     if (options?.timeout === undefined) return future.awaited(at);
     const result = future.awaited(at, { duration: options.timeout }).then((data) => this.#arrived(data), (error: unknown) => {
-      if (!(error instanceof TimedOut) || error.codes.includes(RunCanceled.code)) throw error;
+      if (!(error instanceof Timeout) || error.codes.includes(Canceled.code)) throw error;
     });
     return mustAwait(o.execution, at, result);
   }
@@ -56,7 +56,8 @@ export class ExternalEvent<S extends MaybeSchema = undefined> {
     return send(from, here(), () => [{ op: "send", name: this.name, instance: instanceId }, this.data.encode(data)]);
   }
 
-  #receive({ execution }: Orchestration, at: string): Future<Received<S>> {
+  #receive(o: Orchestration, at: string): Future<Received<S>> {
+    const execution = executionOf(o);
     execution.messages.set(`event ${this.name}`, this.data);
     return new Future(execution, { op: "event", name: this.name }, at, (raw) => this.data.decode(raw));
   }

@@ -1,10 +1,9 @@
-import type { Action, Activity } from "./actions.ts";
+import type { Action, Activity, Orchestrator } from "./actions.ts";
 import type { EntityRef } from "./entities.ts";
-import { failureOf, RunCanceled } from "./errors.ts";
-import type { Block, Execution } from "./execution.ts";
+import { Block, type Execution } from "./execution.ts";
 import type { Header } from "./frames.ts";
-import { Future, idsOf, mustAwait, waitFor } from "./future.ts";
-import { ambient } from "./guards.ts";
+import { branch, Future, idsOf, mustAwait, waitFor } from "./future.ts";
+import { ambient } from "./promises.ts";
 import type { Duration } from "./options.ts";
 import { type MaybeSchema, type Schema, type Sent, toJson } from "./schema.ts";
 import { here } from "./site.ts";
@@ -142,7 +141,7 @@ export class Orchestration {
     return this.#waitForFutures("all", list, here(), (raw) => decodeAll(list, raw) as never);
   }
 
-  /** Waits for a future. After the time limit, it cancels the future and throws TimedOut. */
+  /** Waits for a future. After the time limit, it cancels the future and throws Timeout. */
   withTimeout<T>(duration: Duration, future: Future<T>): Promise<T> {
     const at = here();
     idsOf(this.execution.current(at), [future], at);
@@ -182,7 +181,7 @@ export class Orchestration {
     return runBlock(this.execution, { kind: "scope" }, here(), fn);
   }
 
-  /** Runs a function as a scope. After the time limit, it cancels the scope and throws TimedOut. */
+  /** Runs a function as a scope. After the time limit, it cancels the scope and throws Timeout. */
   within<T>(duration: Duration, fn: BlockFunction<T>): Promise<T> {
     return runBlock(this.execution, { kind: "within", duration: required(duration) }, here(), fn);
   }
@@ -203,17 +202,15 @@ export class Orchestration {
     return runBlock(this.execution, { kind: "critical", entities: locks, duration: options.enterWithin }, here(), fn);
   }
 
-  /** Runs a function until the other work of its scope has finished, and then cancels it. If it fails, that cancels the scope. */
-  background(fn: BlockFunction<unknown>): void {
+  /** Starts a function beside the code that follows. Await its result before the block returns. */
+  go<T>(fn: () => T | PromiseLike<T>): Promise<T> {
     const at = here();
-    const { execution } = this;
-    const block = execution.current(at);
-    beginBlock(execution, { kind: "background" }, at, fn).catch((error: unknown) => {
-      if (error instanceof RunCanceled) return;
-      const err = failureOf(error, execution);
-      execution.command(block, { op: "log", name: "error" }, at, JSON.stringify({ message: "a background function failed", fields: { error: err.message } }));
-      execution.command(block, { op: "cancel", err }, at);
-    });
+    return branch(this.execution.current(at), at, fn);
+  }
+
+  /** Runs a function until the other work of its scope has finished, and then cancels it. Any other failure of it is a bug. */
+  background(fn: BlockFunction<unknown>): void {
+    beginBlock(this.execution, { kind: "background" }, here(), fn).catch(() => undefined); // the host judges the error
   }
 
   /** Cancels the scope whose function has got this `o`. */
@@ -226,6 +223,11 @@ export class Orchestration {
   /** Is false in runs that passed this line before the patch existed, and true in all others. */
   patched(name: string): Promise<boolean> {
     return waitFor(this.execution, { op: "patched", name }, here(), { decode: Boolean });
+  }
+
+  /** Reports whether the run has passed this line before, and began this step next. It repairs a change that had no patch. */
+  recorded(step: Activity<MaybeSchema, MaybeSchema> | Orchestrator<MaybeSchema, MaybeSchema>): Promise<boolean> {
+    return waitFor(this.execution, { op: "recorded", target: step.target }, here(), { decode: Boolean });
   }
 
   deprecatePatch(name: string): Promise<void> {
@@ -274,8 +276,8 @@ export function runBlock<T>(execution: Execution, header: BlockHeader, at: strin
 function beginBlock<T>(execution: Execution, header: BlockHeader, at: string, fn: BlockFunction<T>): Promise<T> {
   const outer = execution.current(at);
   let value: T;
-  const { id, result } = execution.wait(outer, { op: "block", ...header }, at, { decode: () => value, optional: header.kind === "background" });
-  const block = { execution, id, section: header.kind === "critical" ? id : outer.section };
+  const { id, result } = execution.wait(outer, { op: "block", ...header }, at, { decode: () => value });
+  const block = new Block(execution, id, header.kind === "critical" ? id : outer.section);
   execution.callbacks.set(id, () => {
     execution.enter(block, at, () => fn(new Orchestration(block)), (returned) => void (value = returned));
     return undefined;

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { Session } from "node:inspector";
-import { isOwn, pathOf } from "./site.ts";
+import { ownerOf, pathOf } from "./site.ts";
 
 /** Names the build by a hash of the user's loaded files, and of those with a bound function. */
 export function hashProgram(bound: Iterable<{ at: string }>): string {
@@ -9,7 +9,7 @@ export function hashProgram(bound: Iterable<{ at: string }>): string {
   const session = new Session(); // only the inspector lists the ES modules that are loaded
   session.connect();
   session.on("Debugger.scriptParsed", ({ params: { url } }) => {
-    if (url.startsWith("file:") && isOwn(url)) files.add(pathOf(url));
+    if (url.startsWith("file:") && ownerOf(pathOf(url)) === "user") files.add(pathOf(url));
   });
   session.post("Debugger.enable");
   session.disconnect();

@@ -1,4 +1,5 @@
 import type { Action } from "./actions.ts";
+import { Block } from "./execution.ts";
 import { type Future, idsOf, waitFor } from "./future.ts";
 import { type BlockFunction, Orchestration, runBlock } from "./orchestration.ts";
 import type { MaybeSchema, Received, Schema, Sent } from "./schema.ts";
@@ -62,7 +63,7 @@ export class Saga {
     const at = here();
     const { execution } = this.#o;
     const outer = execution.current(at);
-    const block = { execution, id: execution.command(outer, { op: "onFailure", saga: this.#id, name: what }, at), section: outer.section };
+    const block = new Block(execution, execution.command(outer, { op: "onFailure", saga: this.#id, name: what }, at), outer.section);
     execution.callbacks.set(block.id, () => {
       execution.enter(block, at, () => fn(new Orchestration(block)), () => undefined);
       return undefined;

@@ -1,5 +1,6 @@
 // Values on their way to and from JSON. A value reaches code whole, or not at all.
 import { isDeepStrictEqual } from "node:util";
+import { same, varies } from "./stability.ts";
 
 /** The part of [Standard Schema](https://standardschema.dev) that this package uses. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -68,15 +69,41 @@ export class Codec<S extends MaybeSchema> {
       if (this.#role === "result" || raw === undefined || raw === null || isEmptyObject(raw)) return undefined as Received<S>;
       throw this.#unfit("it has a value, but the descriptor has no schema for one");
     }
-    let verdict = this.#validate(this.schema, raw);
+    const value = this.#read(this.schema, raw);
+    const changes = new Set<string>();
+    const rounded = compare(raw, value, "", changes);
+    if (rounded !== undefined) throw this.#unfit(`value${rounded} is an integer beyond 2^53, which a number would round; send it as a text`);
+    if (changes.size > 0) this.#checkChanges(this.schema, raw, value, Array.from(changes, (path) => `value${path}`));
+    return value as Received<S>;
+  }
+
+  #read(schema: Schema, raw: unknown): unknown {
+    let verdict = this.#validate(schema, raw);
     if (verdict.issues && (raw === undefined || raw === null)) { // other languages have only one of the two
-      const other = this.#validate(this.schema, raw === null ? undefined : null);
+      const other = this.#validate(schema, raw === null ? undefined : null);
       if (!other.issues) verdict = other;
     }
     if (verdict.issues) throw this.#unfit(verdict.issues.slice(0, 3).map(describe).join("; "));
     const lost = lostField(raw, verdict.value, this.#role);
     if (lost) throw this.#unfit(`the schema lacks the field ${lost.slice(1)}`);
-    return verdict.value as Received<S>;
+    return verdict.value;
+  }
+
+  /** Throws if the defaults and transforms of the schema give another result in a replay, or at the next hop. */
+  #checkChanges(schema: Schema, raw: unknown, value: unknown, changes: string[]): void {
+    const reread = (input: unknown) => {
+      try {
+        return { value: this.#read(schema, input) };
+      } catch {
+        return undefined; // a refusal is no wrong value
+      }
+    };
+    const refuse = (why: string) => new TypeError(`the schema of ${this.#what} sets ${changes.slice(0, 3).join(", ")}, and ${why}`);
+    if (varies(schema, changes.join(), value, () => reread(raw))) {
+      throw refuse("gives another result each time; let the sender make IDs and times, or use o.newId and o.now");
+    }
+    const next = faultOf(value, 0) ? undefined : reread(value); // such a value is sent on only if the schema restores it
+    if (next && !same(next.value, value)) throw refuse("would change the value again when it is passed on; compute that in your code");
   }
 
   /** Returns the JSON of a value that its receiver will take; undefined for no value. */
@@ -153,6 +180,33 @@ function isEmptyObject(value: unknown): boolean {
   return isPlain(value) && Object.keys(value).length === 0;
 }
 
+/** An input may lose such a value. An object that has {} as a field is a set of Go. */
+function isEmpty(value: unknown): boolean {
+  if (isPlain(value)) return Object.values(value).every((item) => !isEmptyObject(item) && isEmpty(item));
+  return Array.isArray(value) ? value.length === 0 : !value;
+}
+
+/**
+ * Adds the paths at which validation has added or changed something. Returns the path of an integer that it has kept, and that
+ * a number cannot hold: parseJson makes a bigint of that.
+ */
+function compare(raw: unknown, kept: unknown, path: string, changes: Set<string>): string | undefined {
+  if (typeof raw === "bigint") return path;
+  let rounded: string | undefined;
+  if (Array.isArray(raw) && Array.isArray(kept) && raw.length === kept.length) {
+    const items = `${path}[]`;
+    for (let i = 0; i < raw.length; i++) rounded ??= compare(raw[i], kept[i], items, changes);
+  } else if (isPlain(raw) && isPlain(kept)) {
+    const keys = Object.keys(kept);
+    for (const key of keys) rounded ??= compare(raw[key], kept[key], `${path}.${key}`, changes);
+    if (keys.some((key) => !Object.hasOwn(raw, key))) rounded ??= compare(raw, raw, path, changes); // a transform may have renamed it
+  } else if (raw !== kept) {
+    changes.add(path);
+    rounded = compare(raw, raw, path, changes);
+  }
+  return rounded;
+}
+
 const maxDepth = 1000;
 
 /** Returns the path and the kind of the first part that JSON would change. */
@@ -191,7 +245,7 @@ function lostField(raw: unknown, kept: unknown, role: Role): string | undefined 
       if (Object.hasOwn(kept, key)) {
         const lost = lostField(raw[key], kept[key], role);
         if (lost) return `.${key}${lost}`;
-      } else if (raw[key] !== null && (role === "input" || isEmptyObject(kept))) {
+      } else if (raw[key] !== null && (isEmptyObject(kept) || (role === "input" && !isEmpty(raw[key])))) {
         return `.${key}`;
       }
     }

@@ -14,6 +14,7 @@ import { here } from "./site.ts";
 export class TestNode extends Registry implements AsyncDisposable {
   readonly client: Client = Client.through(() => this.#connect());
   #host: Host | undefined;
+  #served: Promise<unknown> | undefined;
 
   /** Binds a function, in place of the one that is bound. */
   fake<I extends MaybeSchema, O extends MaybeSchema>(activity: Activity<I, O>, fn: ActivityFunction<I, O>): void;
@@ -37,8 +38,16 @@ export class TestNode extends Registry implements AsyncDisposable {
     return new Date(parseBody(await this.#connect().request({ name: "now" })) as number);
   }
 
+  /** Ends the node. It rejects with a fault that no call has reported yet, such as a parked run. */
   async stop(): Promise<void> {
-    await this.#host?.close();
+    const host = this.#host;
+    try {
+      if (!host || host.gone.aborted) return;
+      host.request({ name: "stop" }).catch(() => undefined); // the reply to "serve" says how it has ended
+      await host.keepAliveFor(this.#served);
+    } finally {
+      await host?.close();
+    }
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -50,7 +59,8 @@ export class TestNode extends Registry implements AsyncDisposable {
     const body = this.bindings.describe({});
     const host = new Host({ test: true });
     Dispatcher.attach(host, this.bindings);
-    host.request({ name: "serve", body, background: true }).catch((error: unknown) => host.close(error as Error));
+    this.#served = host.request({ name: "serve", body, background: true });
+    this.#served.catch((error: unknown) => host.close(error as Error));
     return (this.#host = host);
   }
 }

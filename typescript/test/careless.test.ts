@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { after, test } from "node:test";
 import { setTimeout as realSleep } from "node:timers/promises";
-import { Activity, defineError, ExternalEvent, type Orchestration, Orchestrator, Saga, unchecked } from "@reprise-run/sdk";
+import { Activity, Canceled, defineError, ExternalEvent, type Orchestration, Orchestrator, Saga, type Schema, unchecked } from "@reprise-run/sdk";
 import { TestNode } from "@reprise-run/sdk/testing";
 import { z } from "zod";
 import { assertNamesLine } from "./support.ts";
@@ -25,7 +25,10 @@ await once(server, "listening");
 after(() => server.close());
 const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 
-async function run(code: (o: Orchestration) => unknown, ledger: string[] = []): Promise<unknown> {
+/** Is like a query on a pooled connection, which starts no new resource. */
+const query = () => new Promise<void>(() => undefined);
+
+async function run(code: (o: Orchestration) => unknown, ledger: string[] = [], drive?: (node: TestNode) => Promise<void>): Promise<unknown> {
   await using node = new TestNode();
   node.bind(Charge, () => void ledger.push("charge"));
   node.bind(Refund, () => void ledger.push("refund"));
@@ -33,7 +36,9 @@ async function run(code: (o: Orchestration) => unknown, ledger: string[] = []): 
     throw new Declined();
   });
   node.bind(Main, code);
-  return await node.run(Main);
+  const started = await node.client.start(Main, "main");
+  await drive?.(node);
+  return await started.result();
 }
 
 /** The run must be parked with the line that has the name as its marker, after only these steps. */
@@ -57,19 +62,60 @@ parks("a forgotten sleep", /await it, or use start/, [], (o) => {
   o.sleep("1h"); // here: a forgotten sleep
 });
 
-parks("a forgotten helper", /o\.background/, [], (o) => {
+parks("a forgotten helper", /o\.go/, [], async (o) => {
   const pay = async () => {
-    await Charge.call(o, order); // here: a forgotten helper
+    await o.timer("1s");
+    await Charge.call(o, order);
   };
-  pay();
+  pay(); // here: a forgotten helper
+  await Refund.call(o, order);
 });
 
-parks("a forgotten helper that fails", /nothing has awaited it/, [], async (o) => {
-  const pay = async () => {
-    await Decline.call(o); // here: a forgotten helper that fails
-  };
-  pay();
+parks("a forgotten helper without an await", /o\.go/, [], async (o) => {
+  const pay = async () => Charge.call(o, order);
+  pay(); // here: a forgotten helper without an await
+  await Refund.call(o, order);
+});
+
+parks("an async forEach", /o\.go/, [], () => {
+  // eslint-disable-next-line @typescript-eslint/no-misused-promises -- the mistake under test
+  [1].forEach(async () => await query()); // here: an async forEach
+});
+
+parks("a forgotten Promise.all", /o\.go/, [], async (o) => {
+  Promise.all([Charge.call(o, order)]); // here: a forgotten Promise.all
+  await Refund.call(o, order);
+});
+
+parks("a forgotten chain", /still waits/, [], (o) => {
+  query().then(() => Charge.call(o, order)); // here: a forgotten chain
+});
+
+parks("a branch that nothing awaits", /nothing has awaited this/, [], async (o) => {
+  o.go(() => Decline.call(o)); // here: a branch that nothing awaits
   await o.sleep("1h");
+});
+
+parks("a bug under Promise.allSettled", /not a function/, [], (o) => Promise.allSettled([1, 2].map(async (n) => {
+  if (n === 1) (order as unknown as () => void)(); // here: a bug under Promise.allSettled
+  await Charge.call(o, order);
+})));
+
+parks("a hand-made race", /o\.race/, [], async (o) => {
+  const race = (...cases: PromiseLike<unknown>[]) => new Promise((resolve) => cases.forEach((each) => void each.then(resolve)));
+  const approval = async () => await Approved.wait(o); // here: a hand-made race
+  await race(approval(), o.timer("1h"));
+  await Approved.wait(o);
+});
+
+parks("a step without o", /first argument must be the orchestration/, [], async () => {
+  await Decline.call(order as never); // here: a step without o
+});
+
+parks("a forgotten chain that fails", /nothing has awaited it/, [], async (o) => {
+  Decline.call(o).then(() => undefined); // here: a forgotten chain that fails
+  await o.sleep("1h");
+  await Charge.call(o, order);
 });
 
 parks("a bug in a saga", /not a function/, ["charge"], (o) => Saga.run(o, async (saga) => {
@@ -162,9 +208,9 @@ test("a result that does not fit parks the run", async () => {
   await assert.rejects(run((o) => Paid.call(o, order).catch(() => "caught")), /parked.*output of charge does not fit/);
 });
 
-test("a helper may fail before it is awaited", async () => {
+test("a branch may fail before it is awaited", async () => {
   assert.equal(await run(async (o) => {
-    const pay = (async () => await Decline.call(o))();
+    const pay = o.go(() => Decline.call(o));
     await o.sleep("1h");
     return pay.catch((error: unknown) => error instanceof Declined);
   }), true);
@@ -172,6 +218,106 @@ test("a helper may fail before it is awaited", async () => {
 
 test("the code may return after Promise.all has failed", async () => {
   assert.equal(await run((o) => Promise.all([Decline.call(o), Approved.wait(o)]).catch(() => "declined")), "declined");
+});
+
+async function approveLater(node: TestNode): Promise<void> {
+  await node.sleep("1h");
+  await node.client.raise("main", Approved);
+}
+
+function declined(error: unknown): void {
+  if (!(error instanceof Declined)) throw error;
+}
+
+for (const [name, wait] of Object.entries<(o: Orchestration) => PromiseLike<unknown>>({
+  "a wait": (o) => Approved.wait(o),
+  "a wait with a timeout": (o) => Approved.wait(o, { timeout: "1d" }),
+  "a future": (o) => Approved.receive(o),
+  "a race": (o) => o.race([Approved.receive(o), o.timer("1d")]),
+  "a scope": (o) => o.within("1d", () => Approved.wait(o)),
+  "a helper that waits later": async (o) => {
+    const inner = async () => await Approved.wait(o);
+    await o.sleep("1m");
+    await inner();
+  },
+})) {
+  test(`a failed Promise.all leaves the event to the code after it, and not to ${name}`, async () => {
+    assert.equal(await run(async (o) => {
+      await Promise.all([wait(o), Decline.call(o)]).catch(declined);
+      await o.sleep("2m");
+      return Approved.wait(o, { timeout: "2h" });
+    }, [], approveLater), true);
+  });
+}
+
+test("a failed Promise.all cancels no wait that the code still has", async () => {
+  const group = (o: Orchestration, ...members: PromiseLike<unknown>[]) => Promise.all([...members, Decline.call(o), o.sleep("9d")]).catch(declined);
+  const again = (start: (o: Orchestration) => PromiseLike<unknown>) => async (o: Orchestration) => {
+    const approval = start(o);
+    await group(o, approval);
+    await o.sleep("1m");
+    await approval;
+  };
+  await run(again((o) => Approved.receive(o)), [], approveLater);
+  await run(again((o) => o.go(() => Approved.wait(o))), [], approveLater);
+  await run(async (o) => (await Promise.all([Approved.wait(o), group(o)])).length, [], approveLater);
+  await assert.rejects(run(again((o) => Approved.wait(o))), /parked.*awaits it again/);
+});
+
+test("a block lets the members of a failed Promise.all finish their work, but not their waits", async () => {
+  const ledger: string[] = [];
+  await run(async (o) => {
+    const work = async () => {
+      await Charge.call(o, order);
+      await Charge.call(o, order);
+      await o.scope(() => o.waitUntil(() => false)).catch(async (error: unknown) => error instanceof Canceled && await Refund.call(o, order));
+    };
+    await Promise.all([Promise.reject(new Declined()), work(), o.sleep("99d")]).catch(declined);
+  }, ledger);
+  assert.deepEqual(ledger, ["charge", "charge", "refund"]);
+});
+
+test("deferred promises, callbacks and async generators work", async () => {
+  const ledger: string[] = [];
+  await run(async (o) => {
+    const { promise, resolve, reject } = Promise.withResolvers();
+    Approved.wait(o).then(resolve, reject);
+    await promise;
+    async function* pay() {
+      yield await Charge.call(o, order);
+    }
+    let done = false;
+    pay().next().then(() => (done = true));
+    await o.waitUntil(() => done);
+    for await (const paid of pay()) await Refund.call(o, order).then(() => paid);
+  }, ledger, approveLater);
+  assert.deepEqual(ledger, ["charge", "charge", "refund"]);
+});
+
+test("the end of a test reports a parked run", async () => {
+  const node = new TestNode();
+  const parked = Promise.withResolvers<undefined>();
+  node.bind(Charge, () => realSleep(100));
+  node.bind(Main, async (o) => {
+    await Charge.call(o, order);
+    parked.resolve(undefined);
+    throw new TypeError("a bug");
+  });
+  await node.client.start(Main, "main");
+  await parked.promise;
+  await assert.rejects(node.stop(), /a bug/);
+});
+
+test("an integer that a number would round does not fit", async () => {
+  const receive = async (json: string, input: Schema) => {
+    await using node = new TestNode();
+    node.bind(new Orchestrator("main", { input }), () => undefined);
+    const sender = { name: "main", input: { encode: () => json }, output: Main.output } as unknown as typeof Main;
+    await node.run(sender);
+  };
+  await assert.rejects(receive('{"id":9007199254740993}', unchecked()), /value\.id is an integer beyond/);
+  await assert.rejects(receive("-9007199254740993", z.coerce.string()), /integer beyond/);
+  await receive('[9007199254740991,1e21,0.12345678901234567,"a 9007199254740993"]', unchecked());
 });
 
 test("a run may leave a started step, log, and race plain values", async () => {

@@ -51,7 +51,7 @@ test("the README's program greets", async () => {
 
 test("the tutorial's agent survives the death of its worker", async () => {
   // The run must exist before this test reads its stream. The program then joins it.
-  await node.client.start(new Orchestrator("agent", { input: z.string() }), "run-1", "Please refund order 7", { join: true });
+  await node.client.start(new Orchestrator("agent", { input: z.string() }), "run-1", "Please refund order 7", { once: true });
   const asked = run(process.execPath, "ask.ts", "run-1");
   {
     await using _ = startWorker();

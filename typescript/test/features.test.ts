@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import {
-  Activity, defineError, Entity, ExternalEvent, isOutcomeUnknown, Operation, Orchestrator, Query, RepriseDoNotRetry, RepriseRetryAfter,
-  RunCanceled, RunFailed, Saga, Stream, TimedOut, Update,
+  Activity, defineError, Entity, ExternalEvent, isOutcomeUnknown, Operation, Orchestrator, Query, NonRetryable, RetryAfter,
+  Canceled, Ended, Saga, Stream, Timeout, Update,
 } from "@reprise-run/sdk";
 import { TestNode } from "@reprise-run/sdk/testing";
 import { z } from "zod";
@@ -95,7 +95,7 @@ test("errors keep their codes and data", async () => {
     }
   });
   await assert.rejects(t.node.run(Main), (error) =>
-    error instanceof RunFailed && error.status === "Failed" && error instanceof SoldOut && error.data.left === 2);
+    error instanceof Ended && error.status === "Failed" && error instanceof SoldOut && error.data.left === 2);
 });
 
 test("trouble is retried with the same key, and its items are retracted", async () => {
@@ -108,11 +108,11 @@ test("trouble is retried with the same key, and its items are retracted", async 
     const before = attempt.progress(z.number()) ?? 0;
     attempt.heartbeat(before + 10);
     if (attempt.number === 1) throw new TypeError("fetch failed");
-    if (attempt.number === 2) throw new RepriseRetryAfter("1h", "busy");
+    if (attempt.number === 2) throw new RetryAfter("1h", "busy");
     return `progress ${before}`;
   });
   t.node.fake(Double, () => {
-    throw new RepriseDoNotRetry("never");
+    throw new NonRetryable("never");
   });
   t.node.bind(Main, async (o) => {
     Words.publish(o, "begin");
@@ -145,7 +145,7 @@ test("a step belongs to the block that it runs in, whichever o it uses", async (
   await using t = setUp();
   t.node.bind(Main, async (o) => {
     const outer = Approved.receive(o);
-    const late = await o.within("1h", async () => await outer).catch((error: unknown) => error instanceof TimedOut);
+    const late = await o.within("1h", async () => await outer).catch((error: unknown) => error instanceof Timeout);
     await Do.call(o, `timed out ${String(late)}`);
     try {
       await o.sleep("9d");
@@ -156,17 +156,17 @@ test("a step belongs to the block that it runs in, whichever o it uses", async (
   const run = await t.node.client.start(Main, "a");
   await t.node.sleep("2h");
   await t.node.client.cancel("a", { reason: "enough" });
-  await assert.rejects(run.result(), (error) => error instanceof RunFailed && error.status === "Canceled" && error instanceof RunCanceled);
+  await assert.rejects(run.result(), (error) => error instanceof Ended && error.status === "Canceled" && error instanceof Canceled);
   assert.deepEqual(t.ledger, ["timed out true", "cleanup"]);
 });
 
 test("a time limit around a wait is not the timeout of that wait", async () => {
   await using t = setUp();
   t.node.bind(Main, (o) => o.within("1h", () => Approved.wait(o, { timeout: "1d" })));
-  await assert.rejects(t.node.run(Main), TimedOut);
+  await assert.rejects(t.node.run(Main), Timeout);
 });
 
-test("background work ends with its scope, and its failure cancels the scope", async () => {
+test("background work ends with its scope, and its failure is a bug", async () => {
   await using t = setUp();
   t.node.bind(Main, async (o) => {
     let renewals = 0;
@@ -176,13 +176,15 @@ test("background work ends with its scope, and its failure cancels the scope", a
       });
       await o.sleep("210s");
     });
-    const lost = await o.scope(async () => {
-      o.background(() => Do.call(o, "declined"));
-      await o.sleep("1h");
-    }).catch((error: unknown) => error instanceof Declined);
-    return [renewals, lost];
+    return renewals;
   });
-  assert.deepEqual(await t.node.run(Main), [3, true]);
+  const Failing = new Orchestrator("failing");
+  t.node.bind(Failing, async (o) => {
+    o.background(() => Do.call(o, "declined"));
+    await o.sleep("1h");
+  });
+  assert.equal(await t.node.run(Main), 3);
+  await assert.rejects(t.node.run(Failing), /parked.*declined/);
 });
 
 test("queries, updates and conditions", async () => {
@@ -239,7 +241,7 @@ test("continue as new, patches, IDs and tags", async () => {
     o.setTag("customer", "acme");
     o.setCustomStatus({ n });
     o.log.debug("counted", { n });
-    return [n, await o.patched("new"), await o.newId() !== await o.newId(), await o.random() < 1, await o.shouldContinueAsNew(), o.tags.customer];
+    return [n, await o.patched("new") && !await o.recorded(Double), await o.newId() !== await o.newId(), await o.random() < 1, await o.shouldContinueAsNew(), o.tags.customer];
   });
   assert.deepEqual(await t.node.run(Count, 0), [3, true, true, true, false, "acme"]);
 });
@@ -279,7 +281,10 @@ test("batches, jobs and schedules", async () => {
   t.node.bind(List, (_, page = 0) => (page < 2 ? { items: [`item ${page}`], next: page + 1 } : { items: ["declined"] }));
   t.node.bind(Main, (o) => o.batch(List, Do, { limit: 1, tolerate: 1 }));
   t.node.schedule("daily", Do, "report", { cron: "0 2 * * *" });
-  assert.deepEqual(await t.node.run(Main), { done: 2, failed: 1 });
+  assert.deepEqual(await (await t.node.client.start(Main, "a")).result(), { done: 2, failed: 1 });
+  const failed = [];
+  for await (const each of t.node.client.failedItems("a", Do)) failed.push(each);
+  assert.deepEqual(failed, [{ item: "declined", message: "the card was declined", child: undefined }]);
   assert.equal(await t.node.run(Double.job(), 21), 42);
   await t.node.sleep("2d");
   assert.deepEqual(t.ledger.toSorted(), ["item 0", "item 1", "report", "report"]);
@@ -323,13 +328,13 @@ test("blobs and large values", async () => {
   assert.ok(await t.node.run(Echo, text) === text);
 });
 
-test("a start with join is safe to repeat, and a signal ends only the wait", async () => {
+test("a start with once is safe to repeat, and a signal ends only the wait", async () => {
   await using t = setUp();
   t.node.bind(Main, (o) => Approved.wait(o));
   const { client } = t.node;
   await client.start(Main, "a");
   await assert.rejects(client.start(Main, "a"), { name: "RequestError", code: "exists" });
-  const run = await client.start(Main, "a", undefined, { join: true });
+  const run = await client.start(Main, "a", undefined, { once: true });
   const abort = new AbortController();
   const result = run.result({ signal: abort.signal });
   abort.abort();

@@ -1,7 +1,7 @@
 // Runs the programs that internal/testing/outcomes generates, as a worker. Its interpret.go is the model, and explains the report.
 import {
   type Action, Activity, type ActivityOptions, type Attempt, type ChildOptions, CompensationError, defineError, Entity, type EntityContext, ExternalEvent,
-  type Future, Operation, type Orchestration, Orchestrator, OutcomeUnknown, RepriseError, RunCanceled, Saga, type Schema, Stream, TimedOut, unchecked,
+  type Future, Operation, type Orchestration, Orchestrator, OutcomeUnknown, RepriseError, Canceled, Saga, type Schema, Stream, Timeout, unchecked,
   Update, Worker,
 } from "@reprise-run/sdk";
 import { z } from "zod";
@@ -59,7 +59,7 @@ class Progress {
     if (!(error instanceof RepriseError)) throw error;
     const found = Object.entries(settings.Causes).filter(([code]) => error.codes.includes(code) || (code.includes(" ") && error.message.includes(code)));
     Object.assign(this.of(path), { Error: error.message.slice(0, 200).toWellFormed(), Causes: found.reduce((all, [, bit]) => all | bit, 1) });
-    this.canceled ||= error instanceof RunCanceled;
+    this.canceled ||= error instanceof Canceled;
   }
 
   /** Runs fn, and notes its outcome as that of a step. */
@@ -200,7 +200,7 @@ async function perform(f: Frame, s: Step): Promise<string[]> {
       try {
         await o.withTimeout(lag, new ExternalEvent("objection").receive(o));
       } catch (error) {
-        if (!(error instanceof TimedOut)) throw error;
+        if (!(error instanceof Timeout)) throw error;
       }
       return [];
     case "Fail":

@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { Activity, Client, ExternalEvent, Orchestrator, Saga, Worker } from "@reprise-run/sdk";
+import { Activity, Client, ExternalEvent, Orchestrator, ResultPending, Saga, Stream, Worker } from "@reprise-run/sdk";
 import { z } from "zod";
 import { assertNamesLine, binary, startNode } from "./support.ts";
 
@@ -152,4 +152,69 @@ test("the death of the host rejects open calls and the worker, and a client star
 test("a host that is missing is named", async () => {
   await using _ = await scriptedHost("");
   await assert.rejects(new Client({ addresses }).status("a"), /start the host .*ENOENT\n.*REPRISE_BINARY/);
+});
+
+/** Begins a script for scriptedHost, which must define onFrame. */
+const frameScript = `
+  const { encodeFrame, FrameReader } = require(${JSON.stringify(join(import.meta.dirname, "../dist/frames.js"))});
+  const send = (header, body) => process.stdout.write(encodeFrame(header, body));
+  const reader = new FrameReader();
+  const fail = (message) => send({ op: "reply", to: -1, err: { message } });
+  process.stdin.on("data", (chunk) => reader.read(chunk).forEach(({ header, body }) => onFrame(header, body)));`;
+
+test("the host hears at once of a library's I/O beside a wait", async () => {
+  await using _ = await scriptedHost(`${frameScript}
+    function onFrame({ op, name, err, at }) {
+      if (name === "serve") send({ op: "run", to: 1, name: "main", info: {} });
+      if (op === "broken") fail(at + ": " + err.message);
+    }`);
+  const answer = Promise.withResolvers<undefined>();
+  const called = Promise.withResolvers<undefined>();
+  void called.promise.then(() => sleep(1)).then(() => answer.resolve(undefined));
+  const worker = new Worker();
+  worker.bind(new Orchestrator("main"), async (o) => {
+    o.background(() => new ExternalEvent("stop").wait(o));
+    called.resolve(undefined);
+    await answer.promise;
+    await o.sleep(1); // here: after the I/O
+  });
+  const error = await worker.run().then(() => "", String);
+  assert.match(error, /real I\/O/);
+  assertNamesLine(error, import.meta.filename, "after the I/O");
+});
+
+test("a heartbeat behind a full pipe is sent when there is room", async () => {
+  await using _ = await scriptedHost(`${frameScript}
+    function onFrame({ op, name }, body) {
+      if (name === "serve") send({ op: "attempt", to: 1, name: "busy", info: {} });
+      if (op === "heartbeat") fail("progress " + body);
+    }`);
+  const worker = new Worker();
+  worker.bind(new Activity("busy"), async (attempt) => {
+    const written = new Stream("text", { item: z.string() }).write(attempt, "x".repeat(8 << 20));
+    attempt.heartbeat(1);
+    attempt.heartbeat(2);
+    await written;
+  });
+  await assert.rejects(worker.run(), /progress 2/);
+});
+
+test("a result from outside that does not fit leaves room for the right one", async () => {
+  const Ask = new Activity("ask-outside", { output: z.boolean() });
+  const Main = new Orchestrator("outside", { output: z.boolean() });
+  const token = Promise.withResolvers<string>();
+  await using worker = new Worker({ addresses });
+  worker.bind(Ask, async (attempt) => {
+    token.resolve(await attempt.token());
+    throw new ResultPending();
+  });
+  worker.bind(Main, (o) => Ask.call(o));
+  await worker.start();
+  const run = await node.client.start(Main, "outside");
+  const reprise = async (...args: string[]) => (await promisify(execFile)(binary, [...args, "--address", node.address])).stdout;
+  await reprise("complete", await token.promise, "--data", '"yes"');
+  let task: string | undefined;
+  while (!(task = /resolve outside (\d+)/.exec(await reprise("why", "outside"))?.[1])) await sleep(50);
+  await reprise("resolve", "outside", task, "--result", "true");
+  assert.equal(await run.result(), true);
 });

@@ -38,3 +38,25 @@ test("a schema must be one, and must answer at once", () => {
   assert.throws(() => inputOf(String as never), /needs a Standard Schema/);
   assert.throws(() => inputOf(z.string().refine(() => Promise.resolve(true))).decode("a"), /asynchronously/);
 });
+
+test("an input may lose an empty field", () => {
+  const input = inputOf(z.object({ a: z.number() }));
+  for (const note of ["", 0, false, [], {}, { b: 0 }]) assert.deepEqual(input.decode({ a: 1, note }), { a: 1 });
+  for (const note of ["x", [0], { b: {} }]) assert.throws(() => input.decode({ a: 1, note }), /lacks the field note/);
+});
+
+test("a schema must give the same result in a replay", () => {
+  const today = () => new Date().toISOString().slice(0, 10);
+  for (const made of [() => crypto.randomUUID(), () => new Date(), Date.now, today]) {
+    const input = inputOf(z.object({ id: z.unknown().optional().default(made) }));
+    assert.deepEqual(input.decode({ id: 1 }), { id: 1 });
+    assert.throws(() => input.encode({}), /sets value\.id, and gives another result each time/);
+  }
+  const steady = z.object({ n: z.number().default(1), name: z.string().trim(), at: z.coerce.date(), size: z.string().transform(Number) });
+  assert.deepEqual(inputOf(steady).decode({ name: " a", at: 0, size: "2" }), { n: 1, name: "a", at: new Date(0), size: 2 });
+});
+
+test("a transform must not apply again at the next hop", () => {
+  const taxed = z.object({ cents: z.number().transform((cents) => cents * 1.2) });
+  assert.throws(() => inputOf(taxed).encode({ cents: 100 }), /value\.cents, and would change the value again/);
+});

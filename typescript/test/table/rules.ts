@@ -1,5 +1,5 @@
 // The scenarios of the four rules.
-import { type Orchestration, RunCanceled, Saga, TimedOut } from "@reprise-run/sdk";
+import { type Orchestration, Canceled, Saga, Timeout } from "@reprise-run/sdk";
 import { Account, Child, Declined, No, scenario, Stubborn, Undo, Work, Yes } from "./steps.ts";
 
 async function twoSteps(o: Orchestration, name: string): Promise<string> {
@@ -23,7 +23,7 @@ scenario("idle-branch", (o) => {
 });
 
 scenario("busy-branch", (o) => {
-  void twoSteps(o, "a");
+  void o.go(() => twoSteps(o, "a"));
   return Yes.wait(o);
 });
 
@@ -115,7 +115,7 @@ scenario("cleanup-within", async (o) => {
   try {
     return await o.within("1s", waitWithCleanup);
   } catch (error) {
-    if (!(error instanceof TimedOut)) throw error;
+    if (!(error instanceof Timeout)) throw error;
     return "late";
   }
 });
@@ -156,7 +156,7 @@ scenario("ignored-cancellation", async (o) => {
   try {
     return await Yes.wait(o);
   } catch (error) {
-    if (!(error instanceof RunCanceled)) throw error;
+    if (!(error instanceof Canceled)) throw error;
     return "ignored";
   }
 });
@@ -202,12 +202,12 @@ scenario("within", async (o) => {
       try {
         inside = await Yes.wait(o, { timeout: "14d" }) ?? "timeout";
       } catch (error) {
-        if (error instanceof RunCanceled) inside = "canceled";
+        if (error instanceof Canceled) inside = "canceled";
         throw error;
       }
     });
   } catch (error) {
-    if (!(error instanceof TimedOut)) throw error;
+    if (!(error instanceof Timeout)) throw error;
     return `${inside} inside, timeout outside`;
   }
   return inside;
