@@ -26,6 +26,19 @@ def test_calls_children_and_three_days() -> None:
         assert shop.now().date() == datetime(2000, 1, 4, tzinfo=UTC).date()
 
 
+def test_a_handle_is_only_for_its_run() -> None:
+    async def code(o: Orchestration) -> str:
+        return "done"
+
+    with Shop(code) as shop:
+        first = shop.start(flow, id="a")
+        assert shop.result(first) == "done"
+        shop.execute(flow, id="a", replace_completed=True)
+        with pytest.raises(reprise.CallError, match="replaced"):
+            shop.result(first)
+        assert shop.result(flow.handle("a")) == "done"
+
+
 def test_parallel_steps() -> None:
     async def code(o: Orchestration) -> Any:
         async def twice(cents: int) -> str:

@@ -104,11 +104,12 @@ class Client(_Connected):
         params: dict[str, Any] = {"name": orchestrator.name, "version": orchestrator.version, **options}
         if send:
             params |= {"event": send[0].name, "data": from_json(send[0]._dump(send[1]))}
-        return orchestrator.handle(json.loads(await self._ask("start", params, orchestrator._dump(input))))
+        started = json.loads(await self._ask("start", params | {"handle": True}, orchestrator._dump(input)))
+        return Handle(started["id"], orchestrator, started["run"])
 
     async def result(self, run: Handle[Out], /) -> Out:
         """Waits for the end of a run. If it has not completed, this raises its error, which is also Ended."""
-        body = await self._ask("result", {"id": run.id})
+        body = await self._ask("result", {"id": run.id, "run": run._run})
         return _load(run.orchestrator._output, body, f"the result of {run.id}")  # type: ignore[no-any-return]
 
     async def execute(

@@ -2,7 +2,7 @@
 
 import copy
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import (
     TYPE_CHECKING,
     Annotated,
@@ -59,10 +59,14 @@ class Undo(Generic[In, Out]):
 
 @dataclass(frozen=True)
 class Handle(Generic[Out]):
-    """The ID of a run, with the type of its result."""
+    """The ID of a run, with the type of its result.
+
+    One from Client.start is only for that run. If a later start replaces the run, its result is a CallError.
+    """
 
     id: str
     orchestrator: "Orchestrator[Any, Out]"
+    _run: str = field(default="", repr=False, compare=False)
 
 
 class Step(Typed, Generic[In, Out]):
