@@ -44,7 +44,7 @@ export interface ReadOptions extends CallOptions {
 /** A run that was started. */
 export interface Run<Output> {
   readonly id: string;
-  /** Waits for the output, or throws Ended. */
+  /** Waits for the output, or throws Ended. After a later start with its ID, it fails with the code "replaced". */
   result(options?: CallOptions): Promise<Output>;
 }
 
@@ -223,8 +223,8 @@ export class Client implements AsyncDisposable {
   ): Promise<Run<Received<O>>> {
     const { name, version } = orchestrator;
     const params = { ...options, ...more, name, version, id, at: timeOf(at) };
-    const started = await this.#ask("start", params, orchestrator.input.encode(input)) as string;
-    return { id: started, result: (callOptions) => this.result(orchestrator, started, callOptions) };
+    const started = await this.#ask("start", { ...params, handle: true }, orchestrator.input.encode(input)) as { id: string; run: string };
+    return { id: started.id, result: async (callOptions) => orchestrator.output.decode(await this.#ask("result", { ...callOptions, ...started })) };
   }
 
   async #ask(name: string, { signal, ...params }: CallOptions & Record<string, unknown>, body?: Body): Promise<unknown> {

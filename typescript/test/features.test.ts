@@ -302,6 +302,17 @@ test("a queue gives each key its own places", async () => {
   assert.deepEqual(await Promise.all(runs.map((run) => run.result())), [1, 2, 1]);
 });
 
+test("the result of a start is only that of its run", async () => {
+  await using t = setUp();
+  const Echo = new Orchestrator("echo", numbers);
+  t.node.bind(Echo, (_, n) => n);
+  const first = await t.node.client.start(Echo, "a", 1);
+  assert.equal(await first.result(), 1);
+  await t.node.client.start(Echo, "a", 2, { replaceCompleted: true });
+  await assert.rejects(first.result(), { code: "replaced" });
+  assert.equal(await t.node.client.result(Echo, "a"), 2);
+});
+
 test("versions and detached runs", async () => {
   await using t = setUp();
   const versionOf = (version?: string) => new Orchestrator("versioned", { version, output: z.string() });
