@@ -36,7 +36,7 @@ type activity struct {
 }
 
 // NewActivity declares an activity. The options apply to every call; options of a call
-// override them.
+// override them. If you bind this descriptor, its [AtMostOnce] and its limiter also hold for callers that have another one.
 func NewActivity[In, Out any](name string, opts ...ActivityOption) Activity[In, Out] {
 	return Activity[In, Out]{newActivity(name, opts)}
 }
@@ -153,6 +153,7 @@ func (a *activity) bind(r *Registry, fn function[context.Context]) error {
 		return fmt.Errorf("bind activity %q: %w", a.name, err)
 	}
 	r.inputs.Activities[a.name] = describeInput(r, fn.in)
+	a.bindPromises(r)
 	run := intercepted(r.aroundActivities, activityOverPayloads(r, fmt.Sprintf("activity %q", a.name), fn))
 	r.activities[a.name] = func(ctx context.Context, input history.Payload) (history.Payload, *history.Failure) {
 		var output history.Payload
@@ -170,6 +171,13 @@ func (a *activity) bind(r *Registry, fn function[context.Context]) error {
 	a.bindJob(r, fn)
 	a.bindBatches(r, fn.out)
 	return nil
+}
+
+// bindPromises notes the options that hold for every call. A fake keeps those of the function that it replaces.
+func (a *activity) bindPromises(r *Registry) {
+	if options := r.promises[a.name].AddTo(a.options.taskOptions()); options != nil {
+		r.promises[a.name] = options.Promises()
+	}
 }
 
 // OtherActivities is the name under which nodes and workers list the function of [BindOtherActivities].

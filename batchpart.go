@@ -281,9 +281,12 @@ func (p *batchPart) takeUp(rewind engine.Rewind) {
 // needsConsent reports whether another try might act twice, or would overrule a person. The rewind of a child guards
 // its own steps.
 func (p *batchPart) needsConsent(item *partItem) bool {
-	if p.activity != nil {
-		return p.activity.options.task.AtMostOnce && errors.Is(item.last.err, ErrOutcomeUnknown)
+	if item.last == nil { // it was only set aside
+		return false
 	}
 	ended, ok := errors.AsType[*RemoteError](item.last.err)
+	if p.activity != nil {
+		return p.activity.options.task.AtMostOnce && errors.Is(item.last.err, ErrOutcomeUnknown) || ok && ended.failure.IsOnce()
+	}
 	return ok && (ended.failure.Type == history.FailureCanceled || ended.failure.Type == history.FailureTerminated)
 }

@@ -34,6 +34,7 @@ func init() {
 		}
 	}
 	internalapi.AroundSetups = func(r any, around func(any, string, func())) { r.(*Registry).aroundSetups = around }
+	internalapi.PromisesOf = func(r any, activity string) history.Promises { return r.(*Registry).promisesOf(activity) }
 	internalapi.StepOf = func(d any) internalapi.Step { return d.(descriptor).untyped().fakedStep() }
 }
 

@@ -41,7 +41,8 @@ type Registry struct {
 	aroundSetups func(o any, input string, compute func())
 	activities   map[string]ActivityFunc
 	limits       map[string]ActivityLimits
-	timeLimits   map[string]timeLimits // of the bound descriptors of activities
+	timeLimits   map[string]timeLimits       // of the bound descriptors of activities
+	promises     map[string]history.Promises // likewise
 	inputs       history.Inputs
 	entities     map[string]*EntityCode // by name in lower case
 	schedules    []schedule.Spec
@@ -78,7 +79,7 @@ func WithLogger(l *slog.Logger) RegistryOption { return func(r *Registry) { r.lo
 // NewRegistry returns an empty registry.
 func NewRegistry(opts ...RegistryOption) *Registry {
 	r := &Registry{registryOptions: registryOptions{codec: JSON, edition: patches.NewestEdition}, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
-	r.timeLimits = map[string]timeLimits{}
+	r.timeLimits, r.promises = map[string]timeLimits{}, map[string]history.Promises{}
 	r.builtIn, r.setups = map[string]engine.Program{}, map[binding]*internalapi.Setup{}
 	r.inputs = history.Inputs{Activities: map[string]string{}, Orchestrators: map[string]string{}}
 	for _, opt := range opts {
@@ -109,6 +110,7 @@ func (r *Registry) With(more *Registry) *Registry {
 		maps.Copy(both.activities, from.activities)
 		maps.Copy(both.limits, from.limits)
 		maps.Copy(both.timeLimits, from.timeLimits)
+		maps.Copy(both.promises, from.promises)
 		maps.Copy(both.inputs.Activities, from.inputs.Activities)
 		maps.Copy(both.inputs.Orchestrators, from.inputs.Orchestrators)
 		maps.Copy(both.entities, from.entities)
@@ -177,6 +179,12 @@ func (r *Registry) Activity(name string) (ActivityFunc, bool) {
 	defer r.mu.Unlock()
 	fn, ok := r.activities[name]
 	return fn, ok
+}
+
+func (r *Registry) promisesOf(activity string) history.Promises {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.promises[activity]
 }
 
 // Entity returns the code of a kind of entity. Bind all operations before it runs.

@@ -415,7 +415,7 @@ func (n *Node) connect() {
 		SilentNode: func(present map[peer.NodeID]uint64) time.Time {
 			return n.members.LastSilence(n.layouts.Current(), present)
 		},
-		BoundAs: n.hosts.BoundAs, Isolated: n.access.Isolates, StoreSightings: n.hosts.StoreSightings,
+		BoundAs: n.hosts.BoundAs, FormatLevel: n.layouts.FormatLevel, Isolated: n.access.Isolates, StoreSightings: n.hosts.StoreSightings,
 		EarlierHubs: n.hosts.GoIndex.Hubs(), EarlierSDKHubs: n.hosts.GoIndex.HubsWithSDKs(),
 	})
 	n.warden.Dispatcher, n.hosts.Calls.Dispatcher = n.hosts.Calls, n.hosts.Dispatcher

@@ -32,7 +32,7 @@ type Activity struct {
 	// LastFailed is the newest attempt whose failure was counted, or whose token was refused. Only attempts with a higher
 	// fence belong to the present Attempt.
 	LastFailed history.Fence
-	// Options are those of the TaskScheduled event, with [Turn].Caller and [Record].Home. Nil: none.
+	// Options are those of the TaskScheduled event, with [Turn].Caller, [Record].Home and what [RecordPromises] has added. Nil: none.
 	Options *history.TaskOptions
 	// Outside is the attempt that is completed from outside. Zero: none. No node gets it
 	// again.
@@ -81,6 +81,8 @@ type Activity struct {
 	Failures int
 	// Interruptions counts the attempts that were repeated because they showed no sign of life.
 	Interruptions int
+	// BoundOnce is set if AtMostOnce comes from the bound activity. The caller has chosen its retries without knowing of it.
+	BoundOnce bool
 
 	lone bool // its key has no ID; see lone.go
 }
@@ -101,6 +103,8 @@ func (a *Activity) Encode() []byte {
 	special := a.Options != nil || !a.Outside.IsZero() || !a.MayHaveBegun.IsZero() || a.Progress
 	fields := 11
 	switch {
+	case a.BoundOnce:
+		fields = 43
 	case a.Interruptions > 0:
 		fields = 42
 	case a.Home() != "":
@@ -183,6 +187,7 @@ func (a *Activity) fields(c *pack.Codec) {
 	pack.Number(c, &a.Failures)
 	pack.Text(c, &home)
 	pack.Number(c, &a.Interruptions)
+	c.Bool(&a.BoundOnce)
 	a.setCaller(caller, home)
 }
 
@@ -313,6 +318,7 @@ func (a *Activity) describe() string {
 	l.time("close-by", a.CloseBy)
 	l.flag("canceled", a.Canceled)
 	l.flag("waits", a.Waits)
+	l.flag("bound-once", a.BoundOnce)
 	l.flag("progress", a.Progress)
 	l.flag("may-have-acted", a.MayHaveActed)
 	if a.Losses.Any() {

@@ -146,6 +146,8 @@ func stored() map[string][2][]byte {
 		"failures":    {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 4, Failures: 3}).Encode()},
 		"code-fails":  {anAddress.RecordKey(), (&Record{Execution: "ff", Name: "o", OpenWork: OpenWork{Retries: []history.CodeRetry{{Kind: history.WaitsForActivity, Attempt: 4, Failures: 3}}}}).Encode()},
 		"interrupted": {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, MayHaveActed: true, Interruptions: 2}).Encode()},
+		"bound-once":  {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, BoundOnce: true}).Encode()},
+		"once-names":  {anAddress.RecordKey(), (&Record{Name: "order", Rewinds: Rewinds{boundOnce: []string{"charge"}}}).Encode()},
 		"last-panic":  {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 2, Panic: &history.Failure{Type: "panic", Stack: "f"}}).Encode()},
 		"asked":       {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, CloseBy: at(1), Canceled: true, CancelReason: "late"}).Encode()},
 		"resumes":     {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Progress: true, Resumes: true, Declared: at(1)}).Encode()},

@@ -43,7 +43,7 @@ func readPast(r Reader, a Address, rec *Record, o rewind.Options) (*storedPast, 
 // readPastWith reads the history without the large payloads that omit selects.
 func readPastWith(r Reader, a Address, rec *Record, omit func(row int64, e history.Event) bool) (*storedPast, error) {
 	p, total := &storedPast{Past: rewind.NewPast(rec.historyOwner()), sizes: make([]historySize, 1)}, historySize{}
-	p.OnWorker = rec.Worker != nil
+	p.OnWorker, p.IsBoundOnce = rec.Worker != nil, rec.isBoundOnce
 	h := HistoryReader{Address: a, Execution: rec.StoredAs(), Omit: func(e history.Event) bool { return omit(int64(len(p.Rows)), e) }}
 	err := scanEpisodes(r, a, rec.StoredAs(), 0, rec.Episodes, func(_ int64, data []byte) (bool, error) {
 		stored, err := decodeEpisodeRow(data)

@@ -265,6 +265,7 @@ func (r *Record) String() string {
 	l.flag("adopted-in-first", r.AdoptedInFirst)
 	l.flag("has-batch", r.HasBatch)
 	l.flag("set-up", r.isSetUp)
+	l.number("bound-once", int64(len(r.boundOnce)))
 	l.flag("was-unclear", r.WasUnclear)
 	l.flag("follows-unclear", r.FollowsUnclear)
 	l.flag("ready", r.Ready)

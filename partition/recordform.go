@@ -243,4 +243,6 @@ func (r *Record) fields(c *pack.Codec) {
 	c.NeededIf(r.HasBatch)
 	c.Bool(&r.isSetUp)
 	c.NeededIf(r.isSetUp)
+	pack.Texts(c, &r.boundOnce)
+	c.NeededIf(len(r.boundOnce) > 0)
 }

@@ -145,7 +145,9 @@ type Rewinds struct {
 	// [history.Note].Unclear has named another run: this one cannot learn what that has done, so its parent gets no
 	// clear failure.
 	WasUnclear, FollowsUnclear bool
-	guard                      *guard // see guard.go; nil: the execution has had no rewind, or only one without a guard
+	// boundOnce names the activities of which a call has had [Activity].BoundOnce, because no event says that.
+	boundOnce []string
+	guard     *guard // see guard.go; nil: the execution has had no rewind, or only one without a guard
 }
 
 // Lineage ties the run to its start, to the runs before it, and to those above it.

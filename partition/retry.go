@@ -14,7 +14,7 @@ func (a *Activity) RetryAt(now time.Time, f *history.Failure) (next time.Time, a
 	if f.IsUnencodedOutput() { // the function has acted, and only its result is missing
 		return history.UntilOperator, true
 	}
-	if a.Options != nil && a.Options.AtMostOnce && (f.Type == history.FailureTimeout || f.MayHaveActed) {
+	if a.Options != nil && a.Options.AtMostOnce && (f.Type == history.FailureTimeout || f.MayHaveActed) || a.BoundOnce && f.OutcomeUnclear() {
 		return time.Time{}, false // the attempt may have had its effect
 	}
 	next, again = a.Retry.Next(a.Attempt, a.First, now, f)

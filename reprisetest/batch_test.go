@@ -38,7 +38,8 @@ func scanWith(opts ...reprise.ActivityOption) reprise.ItemStep[int] {
 // scanning is a batch over the numbers below count, and the ledger of its effects.
 type scanning struct {
 	count, limit int
-	each         reprise.ItemStep[int] // nil: scanOne
+	each         reprise.ItemStep[int]    // nil: scanOne
+	bound        []reprise.ActivityOption // of scanOne
 	opts         []reprise.BatchOption
 	codec        reprise.Codec
 	takes        func(item int) time.Duration // nil: 100 ms
@@ -76,7 +77,7 @@ func (s *scanning) start(t *testing.T, start starter, opts ...reprisetest.Option
 		}
 		return s.page(from), nil
 	})
-	reprise.Bind(r, scanOne, s.scan)
+	reprise.Bind(r, reprise.NewActivity[int, reprise.None](scanOne.Name(), s.bound...), s.scan)
 	s.site = start(t, r, opts...)
 	s.c = s.Client()
 	_, err := client.Run(t.Context(), s.c, scanAll, reprise.None{}, client.WithID("all"))
@@ -393,9 +394,15 @@ func TestBatchIsOneThingForOperators(t *testing.T) {
 }
 
 func TestBatchRepeatsAnUnclearItemOnlyWithConsent(t *testing.T) {
+	once, timeout := reprise.AtMostOnce(), reprise.Timeout(time.Minute)
+	t.Run("called", func(t *testing.T) { testConsentForAnItem(t, scanWith(once, timeout)) })
+	t.Run("bound", func(t *testing.T) { testConsentForAnItem(t, scanWith(timeout), once) })
+}
+
+func testConsentForAnItem(t *testing.T, each reprise.ItemStep[int], bound ...reprise.ActivityOption) {
 	bothWays(t, func(t *testing.T, start starter) {
 		var mended sync.Mutex
-		s := (&scanning{count: 3, limit: 3, each: scanWith(reprise.AtMostOnce(), reprise.Timeout(time.Minute)), takes: func(item int) time.Duration {
+		s := (&scanning{count: 3, limit: 3, each: each, bound: bound, takes: func(item int) time.Duration {
 			if item == 1 && mended.TryLock() {
 				return time.Hour
 			}

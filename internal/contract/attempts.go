@@ -51,6 +51,8 @@ type ActivityTask struct {
 	Orchestrator string `msgpack:"-"`
 	// Unread is set if the node or worker that last got the task could not decode its input.
 	Unread bool `msgpack:",omitempty"`
+	// AsCalled is set if the leader may not know [ActivityResult].Lacks. The attempt then runs with the options that it has.
+	AsCalled bool `msgpack:",omitempty" json:"-"`
 	// Home is [history.TaskOptions].Home. It is only known on the leader's node.
 	Home string `msgpack:"-" json:"-"`
 	// Keeper is the process of the Go worker that keeps the execution. Only that one gets the Invitation. It may get
@@ -74,6 +76,8 @@ type ActivityResult struct {
 	Lost bool `msgpack:",omitempty"`
 	// Idle is set with Lost if the function has exceeded its [ActivityTask].IdleLimit, and then returned an error.
 	Idle bool `msgpack:",omitempty"`
+	// Lacks is set with Lost if the function has not run, because the options of the task do not keep these promises.
+	Lacks *history.Promises `msgpack:",omitempty" json:"-"`
 	// WorkerDied is set with Lost if the worker has disconnected while it ran the attempt.
 	WorkerDied bool `msgpack:",omitempty"`
 	// Unclaimed is set with Lost if a Go worker has left its node. It may have claimed the attempt at another one.

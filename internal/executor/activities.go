@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/fairclock"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // failureUnbound is the type of the failure if this node has no function for an activity.
@@ -220,6 +221,7 @@ func (t *attempt) end(o activityOutcome) contract.ActivityResult {
 	if o.failure != nil && o.failure.Type == history.FailurePending {
 		result.Failure, result.Pending = nil, true
 	}
+	result.Lacks, result.Lost = o.lacks, o.lacks != nil
 	t.cancel()
 	return result
 }
@@ -239,6 +241,7 @@ var errAttemptTimeout = errors.New("attempt timed out")
 type activityOutcome struct {
 	result  history.Payload
 	failure *history.Failure
+	lacks   *history.Promises // see [contract.ActivityResult]
 }
 
 // call runs the function and sets the outcome, even if the function panics or calls runtime.Goexit.
@@ -254,7 +257,9 @@ func (t *attempt) call() {
 		t.late = t.ctx.Err() != nil
 		close(t.returned)
 	}()
-	if f := t.missingKey(); f != nil {
+	if p := internalapi.PromisesOf(t.activities.registry, t.task.Name); !p.KeptBy(t.task.Options) && !t.task.AsCalled {
+		t.outcome = t.handBack(p)
+	} else if f := t.missingKey(); f != nil {
 		t.outcome.failure = f
 	} else if fn, ok := t.activities.function(t.task.Name); ok {
 		input := t.input
@@ -264,6 +269,20 @@ func (t *attempt) call() {
 		t.outcome.failure = &history.Failure{Type: failureUnbound, Message: fmt.Sprintf("this %s has no code for activity %q", t.activities.options.host(), t.task.Name)}
 	}
 	normal = true
+}
+
+// handBack is the outcome of a call that lacks promises of the bound activity. The leader adds them. No leader sees a
+// local call, so that fails like one that has these options itself.
+func (t *attempt) handBack(p history.Promises) activityOutcome {
+	if !t.local {
+		return activityOutcome{lacks: &p}
+	}
+	option := "the option AtMostOnce"
+	if !p.AtMostOnce {
+		option = fmt.Sprintf("limiter %q", p.Limiter.Limiter)
+	}
+	f := &history.Failure{NonRetriable: true, Message: fmt.Sprintf("activity %q is bound with %s, so it cannot be local; remove the option Local from the call", t.task.Name, option)}
+	return activityOutcome{failure: f.AsNotBegun()}
 }
 
 // endedEarly returns the failure of an attempt whose context ended.

@@ -34,8 +34,8 @@ func (w *Worker) serveSide(ctx context.Context, stream workerconn.Stream) error 
 	if err := w.beginSide(conn); err != nil {
 		return err
 	}
-	h, node := w.handlers(conn, false), ""
-	h.Notes[workerwire.NoteWelcome] = workerwire.Handle(func(by workerwire.Welcome) error {
+	node := ""
+	h := w.handlers(conn, false, func(by workerwire.Welcome) error {
 		w.changeOffer(func(o *workerwire.Offer) {
 			w.sides[conn].id, node = by.ID, by.Node
 			o.About.Sides = append(o.About.Sides, history.SideConnection{ID: by.ID, Node: by.Node})

@@ -92,21 +92,28 @@ func (w *Worker) serve(ctx context.Context, stream workerconn.Stream) error {
 		w.cuts.disconnected(ctx.Err() != nil || errors.Is(conn.Reason(), workerconn.ErrStalled) || ok && s.EndedByNode())
 	}()
 	defer w.endMain(conn)
-	h := w.handlers(conn, true)
-	h.Notes[workerwire.NoteWelcome] = workerwire.Handle(w.welcomed)
+	h := w.handlers(conn, true, w.welcomed)
 	h.Notes[workerwire.NoteLent] = workerwire.Handle(w.takeLent)
 	h.Notes[workerwire.NoteDone] = w.takeDone
 	return conn.Run(w.withPreflight(h))
 }
 
 // handlers returns those that all connections have.
-func (w *Worker) handlers(conn *workerconn.Conn, isMain bool) workerconn.Handlers {
+func (w *Worker) handlers(conn *workerconn.Conn, isMain bool, welcomed func(workerwire.Welcome) error) workerconn.Handlers {
+	var knowsPromises atomic.Bool // the node does; its welcome comes before all work
 	calls := withFlush(w.spans.add(w.steps.calls(conn, isMain)))
 	calls[executor.MethodCodecWait] = w.attempts.code.CodecWait
 	return workerconn.Handlers{
 		Calls: calls,
 		Notes: map[workerconn.Method]func([]byte) error{
-			workerwire.NoteRun:     workerwire.Handle(func(task contract.ActivityTask) error { return w.attempts.run(conn, task) }),
+			workerwire.NoteWelcome: workerwire.Handle(func(by workerwire.Welcome) error {
+				knowsPromises.Store(by.Promises)
+				return welcomed(by)
+			}),
+			workerwire.NoteRun: workerwire.Handle(func(task contract.ActivityTask) error {
+				task.AsCalled = task.AsCalled || !knowsPromises.Load()
+				return w.attempts.run(conn, task)
+			}),
 			workerwire.NoteCancel:  workerwire.Handle(w.attempts.cancel),
 			workerwire.NoteForget:  workerwire.Handle(w.attempts.forget),
 			workerwire.NoteWritten: workerwire.Handle(w.attempts.written),

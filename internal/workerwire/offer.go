@@ -39,6 +39,8 @@ type Welcome struct {
 	Node string
 	// Dev says that the node is for development, so that a debugger may stop either side.
 	Dev bool `msgpack:",omitempty"`
+	// Promises says that the node knows [contract.ActivityTask].AsCalled.
+	Promises bool `msgpack:",omitempty"`
 	// Sides says that it takes side connections. Then ID names this connection, and Address is the node's for clients.
 	Sides   bool   `msgpack:",omitempty"`
 	ID      string `msgpack:",omitempty"`

@@ -267,7 +267,7 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		Timeout: scheduled.Timeout,
 		Trace:   scheduled.Trace,
 		Tags:    scheduled.Tags,
-		Options: scheduled.Options,
+		Options: a.row.Options.Promises().AddTo(scheduled.Options),
 
 		IdleLimit:    ac.idleLimit(a.row, scheduled),
 		Orchestrator: a.instance.record.Name,

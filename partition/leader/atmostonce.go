@@ -71,17 +71,35 @@ func (ids refusedAttempts) handle(l *loop) error {
 		if a == nil {
 			continue
 		}
-		l.activities.permits.returnPermit(a)
-		l.activities.setState(a, attemptCommitting)
-		if a.hasIntent() {
-			l.activities.withdrawIntent(a)
-		}
-		if a.row.StartBy.IsZero() { // the attempt was recorded as begun
-			l.activities.restartQueueTimeout(a)
-		}
-		a.refused = true
+		l.activities.takeBack(a)
 		l.activities.dispatch(a)
 	}
+	return nil
+}
+
+// takeBack undoes the dispatch of an attempt that its host did not begin.
+func (ac *activities) takeBack(a *attempt) {
+	ac.permits.returnPermit(a)
+	ac.setState(a, attemptCommitting)
+	if a.hasIntent() {
+		ac.withdrawIntent(a)
+	}
+	if a.row.StartBy.IsZero() { // the attempt was recorded as begun
+		ac.restartQueueTimeout(a)
+	}
+	a.refused = true
+}
+
+// addPromises gives a call the options that its host has missed, and dispatches it again when that is committed.
+// Only the host knows for sure what it binds, so this also holds for one that has just connected.
+func (ac *activities) addPromises(a *attempt, r *result) error {
+	ac.takeBack(a)
+	partition.RecordPromises(&ac.state, a.instance.addr, a.instance.record, a.id.TaskID, a.row, *r.Lacks)
+	ac.state.open.recorded = append(ac.state.open.recorded, resultNotice{r.recorded, nil})
+	if atMostOnce(a.row) && a.row.First.Before(ac.restored.AnswersSince) { // the old cluster may have begun it after the backup
+		return ac.fail(a, outcomeUnknown(a, r.OnWorker))
+	}
+	ac.state.open.dispatch = append(ac.state.open.dispatch, a)
 	return nil
 }
 

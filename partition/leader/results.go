@@ -39,6 +39,9 @@ func (r *result) handle(l *loop) error {
 		l.activities.handleStrayResult(r)
 		return nil
 	}
+	if r.Lacks != nil {
+		return l.activities.addPromises(a, r)
+	}
 	if handled, err := l.activities.takeWritten(a, r); handled {
 		return err
 	}
@@ -195,6 +198,9 @@ func (ac *activities) finish(a *attempt, m *message) error {
 		f.MayHaveActed = f.MayHaveActed || a.row.MayHaveActed
 		if a.instance.record.Worker != nil && atMostOnce(a.row) && !neverBegan && f.OutcomeUnclear() {
 			f.NonRetriable = true // or the retry policy of the SDK would repeat it
+		}
+		if a.row.BoundOnce && !neverBegan && f.OutcomeUnclear() {
+			f = *f.AsOnce() // or the caller's own retries would repeat it
 		}
 		scheduled, err := ac.scheduledOf(a)
 		if err != nil {

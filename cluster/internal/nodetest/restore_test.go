@@ -402,3 +402,34 @@ func TestRestoreOntoFullDisk(t *testing.T) {
 		}
 	})
 }
+
+// The call waits for its code at the backup, so it does not know yet that it must run at most once.
+func TestRestoreKeepsABoundAtMostOnce(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bind = func(r *reprise.Registry, node string) {
+			reprise.Bind(r, daring, func(o *reprise.Orchestration, _ reprise.None) (string, error) {
+				_, err := once.Call(o, reprise.None{})
+				return fmt.Sprint(errors.Is(err, reprise.ErrOutcomeUnknown)), nil
+			})
+			if node == "n1" {
+				bound := reprise.NewActivity[reprise.None, reprise.None](once.Name(), reprise.AtMostOnce())
+				reprise.Bind(r, bound, func(context.Context, reprise.None) (reprise.None, error) { return reprise.None{}, nil })
+			}
+		}
+		start := func(n *testNode, id string) {
+			if _, err := n.StartInstance(w.within(time.Minute), startOf("daring", id, nil)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		old := w.start("a", 1)
+		w.ready()
+		start(old, "before")
+		backup, _, _ := w.backUp(old)
+		w.crash("a")
+		time.Sleep(2 * testDeathDelay)
+		start(w.restore("n1", backup), "after")
+		w.endsAs(entityRef("before"), history.Completed, `"true"`)
+		w.endsAs(entityRef("after"), history.Completed, `"false"`)
+	})
+}

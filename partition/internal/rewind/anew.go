@@ -42,7 +42,7 @@ func (w *Plan) SettleAnew(of history.InstanceID) (a Anew, _ error) {
 		case s.kind() == history.StepChild && lastWithID[m.Step.Target] == s[0]:
 			a.Children = append(a.Children, history.WantedChild{Parent: of, ID: m.Step.Target, Name: s.name()})
 		default:
-			if repeated, s.first().repeats = repeated.With(s.name()), history.ReasonActed; s[0].isAtMostOnce() {
+			if repeated, s.first().repeats = repeated.With(s.name()), history.ReasonActed; w.Past.isAtMostOnce(s[0]) {
 				w.Unrepeatable = w.Unrepeatable.With(s.name())
 			}
 		}

@@ -98,7 +98,7 @@ func (w *Plan) whyUnrepeatable() string {
 		}
 		if history.StandsForUnknown(d.TaskKey()) || d.Local != nil && history.StandsForUnknown(d.Local.Key) {
 			risk = "may have had its effect with another input, and would run with a new key"
-		} else if !d.isAtMostOnce() || !d.Tries.Unclear {
+		} else if !w.Past.isAtMostOnce(d) || !d.Tries.Unclear {
 			continue
 		}
 		w.Unrepeatable, d.firstTry().repeats = w.Unrepeatable.With(d.Name()), history.ReasonAtMostOnce

@@ -24,6 +24,8 @@ type Past struct {
 	gaveUp      int64               // see [history.Note]
 	// OnWorker is set if an SDK of the Durable Task protocol has run the code. It records only the text of an error.
 	OnWorker bool
+	// IsBoundOnce reports whether an activity runs at most once although its calls do not say so. It may be nil.
+	IsBoundOnce func(activity string) bool
 	// LacksRewind is set if the last rewind has no event. Before release 0.5, an end by the server dropped that.
 	LacksRewind bool
 	wasRewound  bool // it has the event of a rewind

@@ -29,7 +29,7 @@ func (p *Past) withUndoLines(lines []history.PlannedStep, forgotten []*Undo, cho
 		line := plain
 		if line.Name = u.Step; len(u.Tries) > 0 {
 			s, ok := repeated[u.Tries[0]]
-			if !ok || p.Decisions[s.Number].isAtMostOnce() { // its service has no keys, so it acts again
+			if !ok || p.isAtMostOnce(p.Decisions[s.Number]) { // its service has no keys, so it acts again
 				continue
 			}
 			line.Name, line.Target = s.Name, s.Target
@@ -50,9 +50,9 @@ func (p *Past) withUndoLines(lines []history.PlannedStep, forgotten []*Undo, cho
 	return append(all, lines...)
 }
 
-func (d *Decision) isAtMostOnce() bool {
+func (p *Past) isAtMostOnce(d *Decision) bool {
 	b, ok := d.Body.(*history.TaskScheduled)
-	return ok && b.Options != nil && b.Options.AtMostOnce
+	return ok && (b.Options.Promises().AtMostOnce || p.IsBoundOnce != nil && p.IsBoundOnce(b.Name))
 }
 
 // calls returns the decisions of each function that has run.

@@ -35,6 +35,8 @@ type Config struct {
 	Peers    Peers
 	RPC      *rpc.Endpoint
 	Log      *slog.Logger
+	// FormatLevel returns that of the cluster. It does not block. Nil: [history.NewestLevel].
+	FormatLevel func() int
 	// BoundAs returns work under the name of the function that runs it; see [reprise.OtherActivities]. Nil: that is its own.
 	BoundAs func(history.Work) history.Work
 	// WorkerCapacity returns how many attempts of an activity the workers of a node take at a time.

@@ -132,6 +132,7 @@ func (w *Runner) take(from peer.NodeID, tasks []contract.ActivityTask) []verdict
 
 func (w *Runner) takeOne(from peer.NodeID, task contract.ActivityTask) verdict {
 	p := w.see(task.Attempt.Partition, task.Attempt.Fence.Epoch, from)
+	task.AsCalled = w.cfg.FormatLevel != nil && w.cfg.FormatLevel() < history.PromisesLevel
 	function := task.Name
 	if !task.ForWorker && !w.cfg.Code.Binds(function) {
 		function = reprise.OtherActivities

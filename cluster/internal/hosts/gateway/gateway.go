@@ -188,7 +188,7 @@ func (g *Gateway) takeOffer(l *link, o workerwire.Offer) error {
 }
 
 func (g *Gateway) welcome(w *history.Worker) workerwire.Welcome {
-	welcome := workerwire.Welcome{Node: w.Node, Dev: g.cfg.Dev}
+	welcome := workerwire.Welcome{Node: w.Node, Dev: g.cfg.Dev, Promises: true}
 	if !g.cfg.Dev {
 		welcome.Sides, welcome.ID, welcome.Address = true, w.ID, g.cfg.Address()
 	}

@@ -143,6 +143,11 @@ func (g *Gateway) takeResult(l *link, note workerwire.Ended) error {
 	if err := partition.ValidateWritten(said.Written); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
+	if said.Lacks != nil {
+		if err := said.Lacks.Limiter.Validate(); err != nil {
+			return fmt.Errorf("%w: %w", api.ErrInvalid, err)
+		}
+	}
 	workerwire.BoundResult(said)
 	g.mu.Lock()
 	le := l.leases[said.Attempt]
@@ -156,6 +161,7 @@ func (g *Gateway) takeResult(l *link, note workerwire.Ended) error {
 	result := le.end(note.RunsOn)
 	result.Result, result.Failure, result.Progress, result.Pending, result.Lost = said.Result, said.Failure, said.Progress, said.Pending, said.Lost
 	result.Spent, result.Written, result.Idle, result.KeyRead = said.Spent, said.Written, said.Idle && said.Lost, said.KeyRead
+	result.Lacks = said.Lacks
 	result.Ran = max(min(said.Ran, result.Ran), 0)
 	if le.invited {
 		result.Early = said.Early
