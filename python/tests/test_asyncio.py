@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import gc
 import zoneinfo
 from collections.abc import AsyncIterator
 from typing import Any
@@ -26,6 +27,24 @@ def test_a_coroutine_or_a_gather_may_be_awaited_later() -> None:
         return [await a, await b, *await both, last, await asyncio.shield(pay(o, 6))]
 
     assert run(code) == [f"receipt {n}" for n in range(1, 7)]
+
+
+def test_the_collector_may_run_while_a_coroutine_is_made() -> None:
+    async def code(o: Orchestration) -> int:
+        turn = asyncio.Semaphore(2)
+
+        async def limited(work: reprise.Wait[str]) -> str:
+            async with turn:
+                return await work
+
+        return len(await asyncio.gather(*[limited(pay(o, n)) for n in range(10)]))
+
+    threshold = gc.get_threshold()
+    gc.set_threshold(1, 10_000)
+    try:
+        assert run(code) == 10
+    finally:
+        gc.set_threshold(*threshold)
 
 
 def test_a_failure_may_leave_a_coroutine() -> None:

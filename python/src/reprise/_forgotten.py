@@ -6,12 +6,12 @@ of the run. Python has no hook for the making of a coroutine or for its truth, s
 
 import asyncio
 import gc
-import inspect
 import itertools
 import math
+import operator
 import sys
 import types
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -29,13 +29,9 @@ class _Entry:
     excused: bool = False
 
     @property
-    def awaited(self) -> bool:
-        return not is_unstarted(self.thing) if inspect.iscoroutine(self.thing) else bool(self.thing.awaited)
-
-    @property
     def lost(self) -> bool:
         # This entry and the call have a reference each. asyncio has one to a future that it has still to end.
-        own = 3 if isinstance(self.thing, asyncio.Future) and not self.thing.done() else 2
+        own = 3 if type(self.thing) is not types.CoroutineType and not self.thing.done() else 2
         return sys.getrefcount(self.thing) <= own
 
 
@@ -45,6 +41,7 @@ class Unawaited:
     def __init__(self, note: Callable[[str, str], None]) -> None:
         self.step = 0
         self.moved: set[int] = set()  # the tasks that have run in this step
+        self.aged: list[Any] = []  # the coroutines that were young when the collector ran in this step
         self._note = note
         self._entries: dict[int, _Entry] = {}
 
@@ -62,6 +59,8 @@ class Unawaited:
                 entry.tasks = {task}
 
     def add_coroutine(self, coroutine: Any) -> None:
+        if sys.version_info < (3, 12) and len(gc.get_referents(coroutine)) <= 3:
+            return  # it has no frame, so another thread may be making it, and reading its origin would crash
         # Only the thread of the runs notes origins of one frame.
         origin = coroutine.cr_origin
         if origin and len(origin) == 1 and id(coroutine) not in _taken and is_unstarted(coroutine):
@@ -73,6 +72,8 @@ class Unawaited:
         """Adds the coroutines that this step has made."""
         for coroutine in young_coroutines():
             self.add_coroutine(coroutine)
+        while self.aged:
+            self.add_coroutine(self.aged.pop())
 
     def mark_tested(self, thing: object, at: str) -> None:
         if entry := self._entries.get(id(thing)):
@@ -91,7 +92,8 @@ class Unawaited:
         if gc.get_count()[0] > _MAX_YOUNG_OBJECTS:
             gc.collect(0)
         for key, entry in self._entries.copy().items():
-            if entry.awaited or (entry.excused and entry.lost):
+            waits = is_unstarted(entry.thing) if type(entry.thing) is types.CoroutineType else not entry.thing.awaited
+            if not waits or (entry.excused and entry.lost):
                 self._remove(key)
             elif entry.tested:
                 self._note(f"{entry.what} is used as a bool; add await", entry.at)
@@ -99,6 +101,7 @@ class Unawaited:
                 self._note(f"{entry.what} is never awaited; add await", entry.at)
 
     def clear(self) -> None:
+        self.aged.clear()
         for key in list(self._entries):
             self._remove(key)
 
@@ -112,14 +115,20 @@ _taken: set[int] = set()  # the coroutines that belong to some run
 
 
 def is_unstarted(value: Any) -> bool:
-    return type(value) is types.CoroutineType and inspect.getcoroutinestate(value) == inspect.CORO_CREATED
+    if type(value) is not types.CoroutineType:
+        return False
+    return not value.cr_suspended and not value.cr_running and value.cr_frame is not None
 
 
 def young_coroutines() -> list[Any]:
     """Returns those that were made since the last collection."""
-    # No other thread runs while we hold all young objects. One that builds a tuple would fail because of that.
-    young = itertools.chain.from_iterable(map(gc.get_objects, (0,)))
-    return list(filter(types.CoroutineType.__instancecheck__, young))
+    # A thread that builds a tuple fails if we hold that. So the list is filled, searched and emptied in one call
+    # that runs no Python code, and thus lets no other thread run.
+    young: list[Any] = []
+    fill: Iterator[Any] = filter(None, map(young.extend, map(gc.get_objects, (0,))))
+    search = itertools.compress(young, map(operator.is_, map(type, young), itertools.repeat(types.CoroutineType)))
+    empty: Iterator[Any] = filter(None, map(list.clear, (young,)))
+    return list(itertools.chain(fill, search, empty))
 
 
 def watch_truth(tested: Callable[[Any], None]) -> None:

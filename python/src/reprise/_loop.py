@@ -476,9 +476,9 @@ def _note_collection(phase: str, info: object) -> None:
     global _collector
     _collector = threading.get_ident() if phase == "start" else 0
     if _collector and _stepping:
-        for coroutine in young_coroutines():
-            if loop := _stepping:
-                loop.to_await.add_coroutine(coroutine)
+        young = young_coroutines()  # one may be half made, so only the end of the step looks at them
+        if loop := _stepping:
+            loop.to_await.aged.extend(young)
 
 
 def _audit(event: str, args: tuple[Any, ...]) -> None:
