@@ -85,6 +85,8 @@ type QueueChange struct {
 	Declared *QueueLimits `json:"declared,omitempty"`
 	// Declarers replaces the releases that have declared the queue. Only nodes set it.
 	Declarers *Declarers `json:"-" msgpack:",omitempty"`
+	// Orchestrators declare the queue for their runs. Only nodes set it, from [SetupLevel] on.
+	Orchestrators []string `json:"-" msgpack:",omitempty"`
 	// Reset forgets the limits that operators have set, before the others apply. A pause stays.
 	Reset      bool  `json:"reset,omitempty"`
 	PerKey     *int  `json:"perKey,omitempty"`
@@ -99,6 +101,8 @@ type QueueChange struct {
 type QueueDeclaration struct {
 	Queue  string      `json:"queue"`
 	Limits QueueLimits `json:"limits,omitzero"`
+	// Orchestrators are those of the program that declare it for their runs.
+	Orchestrators []string `json:"orchestrators,omitempty"`
 	// Release is that of the program. Without one, the limits always apply.
 	Release string `json:"release,omitempty"`
 	// Again is set if the process has declared the queue before. Then it only takes over from another release.

@@ -2,6 +2,7 @@ package declared
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -13,6 +14,12 @@ func (p *Program) declareQueues(ctx context.Context, queues []reprise.Queue, war
 	hub, log := p.hub, p.log
 	for _, q := range queues {
 		d := history.QueueDeclaration{Queue: q.Name(), Limits: q.Limits(), Release: hub.Release}
+		for name, queue := range p.registry.Inputs().Queues {
+			if queue == d.Queue && p.registry.Runs(name) { // and not one of its versions
+				d.Orchestrators = append(d.Orchestrators, name)
+			}
+		}
+		slices.Sort(d.Orchestrators)
 		switch follows, err := p.declareQueue(ctx, d); {
 		case err == nil:
 			if d.Again = true; follows {

@@ -52,6 +52,11 @@ func (r *changeQueueCommand) do(l *loop, q *request, _ *loadedInstance) error {
 	case err != nil:
 		return err
 	}
+	for _, name := range r.Change.Orchestrators {
+		if err := l.instances.declared.tellOwner(&l.lanes, q.instance.ID, partition.NamedOrchestrator{Hub: r.Hub, Name: name}, a.Name); err != nil {
+			return err
+		}
+	}
 	l.answers.conclude(q, api.StartAnswer{}, nil)
 	return l.queueOwners.carryOut(a, effects)
 }

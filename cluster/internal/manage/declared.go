@@ -72,6 +72,11 @@ func (fl *Flow) DeclareQueue(ctx context.Context, hub history.TaskHub, d history
 	if len(d.Release) > maxDeclarerBytes {
 		return false, fmt.Errorf("%w: the name of the release has more than %d bytes", api.ErrInvalid, maxDeclarerBytes)
 	}
+	for _, name := range d.Orchestrators {
+		if err := history.ValidateName(name); err != nil {
+			return false, fmt.Errorf("%w: an orchestrator of queue %q: %w", api.ErrInvalid, d.Queue, err)
+		}
+	}
 	change := history.QueueChange{Queue: d.Queue, Declared: &d.Limits}
 	if follows = d.Release != "" && fl.layouts.FormatLevel() >= history.DeclarersLevel; follows {
 		q, err := fl.Queue(ctx, hub, history.QueueQuery{Queue: d.Queue, Max: 1})
@@ -89,6 +94,9 @@ func (fl *Flow) DeclareQueue(ctx context.Context, hub history.TaskHub, d history
 		}
 	} else if d.Again {
 		return false, nil
+	}
+	if fl.layouts.FormatLevel() >= history.SetupLevel && (!follows || change.Declarers != nil) {
+		change.Orchestrators = d.Orchestrators // so the cluster still knows them when no worker is connected
 	}
 	_, err := fl.ChangeQueue(ctx, hub, change, who)
 	if err == nil && d.Again {

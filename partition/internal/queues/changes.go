@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -24,7 +25,7 @@ func ValidateChange(c history.QueueChange) error {
 	switch {
 	case min(limitOr(c.PerKey, 0), limitOr(c.InAll, 0), limitOr(c.MaxWaiting, 0)) < 0:
 		return errors.New("a limit of the queue is negative")
-	case c.Delete && c != history.QueueChange{Queue: c.Queue, Delete: true}:
+	case c.Delete && !reflect.DeepEqual(c, history.QueueChange{Queue: c.Queue, Delete: true}):
 		return errors.New("only a whole queue can be deleted, and not together with another change")
 	case c.Key != nil && c.InAll != nil:
 		return errors.New("the limit for all keys cannot be set for one key")
