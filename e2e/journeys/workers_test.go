@@ -48,7 +48,7 @@ func TestGoWorkers(t *testing.T) {
 	defer code.stays()()
 
 	stopOld := s.startWorkers(20, "1.7")
-	code.sees("#workers", "Release 1.7", "20 Go workers", "gpu=yes", resize.Name())
+	code.sees("#workers", "Release 1.7", "20 workers", "gpu=yes", resize.Name())
 	stopNew := s.startWorkers(2, "1.8")
 	code.sees("#workers", "Release 1.8", "photos-1.8-1", "Ready")
 	code.sees("#orchestrators", "22 workers")
