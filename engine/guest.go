@@ -3,7 +3,6 @@ package engine
 import (
 	"strconv"
 	"strings"
-	"sync/atomic"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -15,13 +14,14 @@ type Guest struct {
 	// name is that of the orchestrator. It is empty for a program in Go.
 	name    string
 	onClose func()
-	// bug is that of [Guest.Break].
-	bug atomic.Pointer[guestBug]
+	// bug is that of [Guest.Watch], or nil.
+	bug func() *GuestBug
 }
 
-type guestBug struct {
+// GuestBug is a bug of a [Guest] that no step has shown.
+type GuestBug struct {
 	Source
-	message string
+	Message string
 }
 
 // Source is a place in the code of a [Guest].
@@ -46,19 +46,19 @@ func (g *Guest) MoveTo(s Source) (before Source) {
 	return before
 }
 
-// Break says that the code has a bug which no step has shown. The present or the next episode then parks the execution.
-// Any goroutine may call it. It returns false if the execution was broken already.
-func (g *Guest) Break(message string, at Source) bool {
-	return g.bug.CompareAndSwap(nil, &guestBug{at, message})
-}
+// Watch sets a function that each episode calls at its beginning and at its end. A bug parks the execution.
+func (g *Guest) Watch(bug func() *GuestBug) { g.bug = bug }
 
-// broken returns what [Guest.Break] was told, or nil.
+// broken returns what the function of [Guest.Watch] reports, or nil.
 func (g *Guest) broken() *ParkedPanic {
-	bug := g.bug.Load()
+	if g.bug == nil {
+		return nil
+	}
+	bug := g.bug()
 	if bug == nil {
 		return nil
 	}
-	f := (&history.Failure{Type: history.FailurePanic, Message: bug.message, Stack: g.stackOf(bug.Source)}).Bounded()
+	f := (&history.Failure{Type: history.FailurePanic, Message: bug.Message, Stack: g.stackOf(bug.Source)}).Bounded()
 	if g.x.onPanic != nil {
 		f = g.x.onPanic(f)
 	}

@@ -57,6 +57,6 @@ func TestErrorsCallAWorkerAWorker(t *testing.T) {
 	<-first.ended
 	until(t, "a query says that it needs a worker", func() bool {
 		_, err := client.Query(t.Context(), c, "secret", reprise.NewQuery[string, string]("stage"), "")
-		return errors.Is(err, client.ErrUnbound) && strings.Contains(err.Error(), "needs a running node or Go worker")
+		return errors.Is(err, client.ErrUnbound) && strings.Contains(err.Error(), "needs a running node or worker")
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -21,9 +22,11 @@ const wakePatience = 10 * time.Second
 
 // breaker returns the function that gets the frame "broken" of a run. That runs beside the engine.
 func (g *guest) breaker(code *engine.Guest, id reprise.InstanceID) func(frame) {
+	var first atomic.Pointer[engine.GuestBug]
+	code.Watch(first.Load)
 	return func(f frame) {
 		bug := cmp.Or(f.Err, &failure{Message: "its code cannot go on"})
-		if code.Break(bug.Message, engine.Source{At: f.At, Stack: bug.Stack}) && g.wake != nil {
+		if first.CompareAndSwap(nil, &engine.GuestBug{Source: engine.Source{At: f.At, Stack: bug.Stack}, Message: bug.Message}) && g.wake != nil {
 			go g.wake(id, f.At)
 		}
 	}

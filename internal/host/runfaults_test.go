@@ -25,6 +25,10 @@ type bareRun struct {
 
 func newBareRun(t testing.TB, code puppetCode) *bareRun {
 	g, _ := startPuppet(t, code)
+	return bareRunOf(t, g)
+}
+
+func bareRunOf(t testing.TB, g *guest) *bareRun {
 	x := engine.New(must(withSteps(g.orchestrator("main", "")).OrchestratorOf("main", "")), engine.Identity{Instance: "it", Execution: "1"})
 	x.SetFormatLevel(math.MaxInt)
 	t.Cleanup(func() {
@@ -205,6 +209,24 @@ func TestRecordedRepairsAChangeWithoutAPatch(t *testing.T) {
 		if err := newBareRun(t, repaired).Replay(r.past); err != nil {
 			t.Errorf("a history with %s: %v", activity, err)
 		}
+	}
+}
+
+func TestTheStackOfABrokenRunShowsTheBug(t *testing.T) {
+	var number int64
+	g, _ := startPuppet(t, func(p puppetBlock) (json.RawMessage, *failure) {
+		number = p.number
+		return p.await(p.event("go"))
+	})
+	r := bareRunOf(t, g)
+	must(r.begin("1"))
+	g.find(number).deliver(frame{Op: "broken", At: "order.ts:8", Err: &failure{Message: "it waits for fetch"}})
+	const want = "at order.ts:8: it waits for fetch"
+	if _, failed, _ := r.Query(history.StackQuery, nil); failed == nil || !strings.Contains(failed.Message, want) {
+		t.Errorf("the stack gives %+v", failed)
+	}
+	if _, err := r.turn(); !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("the next turn gives %v", err)
 	}
 }
 

@@ -74,7 +74,7 @@ func TestTroubleIsRetriedAndAnAnswerIsNot(t *testing.T) {
 	if stored, err := node.Client().Status(t.Context(), "a"); err != nil || !stored.Input.Encrypted() {
 		t.Errorf("the cluster has %q, %v", stored.Input, err)
 	}
-	for _, shown := range []string{s.ask("status", `{"instanceId": "a"}`, "").value(), s.ask("do", `{"name": "GetInstance"}`, `{"instanceId": "a"}`).value()} {
+	for _, shown := range []string{s.ask("status", `{"id": "a"}`, "").value(), s.ask("do", `{"name": "GetInstance"}`, `{"instanceId": "a"}`).value()} {
 		if !strings.Contains(shown, `"input":"secret"`) {
 			t.Errorf("got %s", shown)
 		}

@@ -95,7 +95,7 @@ func (rs *Runs) History(ctx context.Context, req api.HistoryRequest) (api.Histor
 func (rs *Runs) Query(ctx context.Context, req api.QueryRequest) (api.QueryAnswer, error) {
 	answer, err := route.Query.Invoke(ctx, rs.router, req)
 	if errors.Is(err, contract.ErrUnbound) && !errors.Is(err, contract.ErrNoLocal) {
-		err = fmt.Errorf("%w; a query needs a running node or Go worker with the code", err)
+		err = fmt.Errorf("%w; a query needs a running node or worker with the code", err)
 	}
 	return answer, err
 }
