@@ -159,7 +159,7 @@ UserID = NewType("UserID", int)
         (
             Aliased,
             Aliased(order_id="a", parts={"b": [Aliased(order_id="c")]}),
-            '{"orderId":"a","parts":{"b":[{"orderId":"c","parts":null}]}}',
+            '{"orderId":"a","parts":{"b":[{"orderId":"c"}]}}',
         ),
         (Order | Rush, Rush("a", 1, hours=2), '{"customer":"a","cents":1,"note":null,"hours":2}'),
         (reprise.Page[Renamed, int], reprise.Page([Renamed(1)], 2), '{"items":[{"amount":1}],"next":2}'),
@@ -307,3 +307,14 @@ def test_a_declaration_needs_types() -> None:
         reprise.Activity[int, int]("a", retries=3)  # type: ignore[call-arg]
     with pytest.raises(TypeError, match="a duration is a timedelta"):
         reprise.Activity[int, int]("a", timeout=30)  # type: ignore[arg-type]
+
+
+def test_a_patch_keeps_which_fields_are_set() -> None:
+    class Patch(pydantic.BaseModel):
+        name: str | None = None
+        email: str | None = None
+        phone: str | None = None
+
+    shape = shape_of(Patch)
+    patch = shape.read(shape.write(Patch(name="Ada", phone=None)), INPUT)
+    assert patch.model_dump(exclude_unset=True) == {"name": "Ada", "phone": None}

@@ -82,6 +82,7 @@ class ModelShape(Shape):
         try:
             _check_survives(value.model_dump(warnings="error"))
             data = value.model_dump(mode="json", by_alias=True, round_trip=True, warnings="error")
+            _leave_out_unset(data, value.model_dump(mode="json", by_alias=True, round_trip=True, exclude_unset=True))
         except ValueError as e:
             raise Unfit(str(e)) from None
         if self._has_code and (field := _difference(value, self.read(data, RESULT))) is not None:
@@ -138,6 +139,19 @@ def _renamed(hint: Any, data: Any) -> Any:
 def _read_name(name: str, field: Any) -> str:
     choices = getattr(field.validation_alias, "choices", [field.validation_alias])
     return next((choice for choice in choices if isinstance(choice, str)), name)
+
+
+def _leave_out_unset(data: Any, given: Any) -> None:
+    """Deletes each None that nobody has set. So the reader can still tell it from a None that means "erase"."""
+    if isinstance(data, dict) and isinstance(given, dict):
+        for key, item in list(data.items()):
+            if key in given:
+                _leave_out_unset(item, given[key])
+            elif item is None:
+                del data[key]
+    elif isinstance(data, list) and isinstance(given, list):
+        for pair in zip(data, given, strict=False):
+            _leave_out_unset(*pair)
 
 
 def _has_same_types(data: Any, written: Any) -> bool:
