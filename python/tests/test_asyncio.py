@@ -18,13 +18,14 @@ async def pay(o: Orchestration, cents: int) -> str:
     return await charge.call(o, cents)
 
 
-def test_a_coroutine_or_a_gather_may_be_awaited_later() -> None:
+def test_a_task_may_be_awaited_later() -> None:
     async def code(o: Orchestration) -> list[str]:
-        a, b, both = pay(o, 1), pay(o, 2), asyncio.gather(pay(o, 3), pay(o, 4))
+        a, b = asyncio.create_task(pay(o, 1)), asyncio.create_task(pay(o, 2))
+        both = await asyncio.gather(pay(o, 3), pay(o, 4))
         await o.sleep(HOUR)
         optional = pay(o, 5) if o.instance_id else None
         last = await optional if optional else ""
-        return [await a, await b, *await both, last, await asyncio.shield(pay(o, 6))]
+        return [await a, await b, *both, last, await asyncio.shield(pay(o, 6))]
 
     assert run(code) == [f"receipt {n}" for n in range(1, 7)]
 
@@ -61,18 +62,14 @@ def test_a_failure_may_leave_a_coroutine() -> None:
         with contextlib.suppress(TimeoutError):
             async with o.within(HOUR):
                 await asyncio.gather(limited(o.sleep(2 * HOUR)), limited(pay(o, 1)))
-        later = pay(o, 3)
-        await o.sleep(HOUR)
         try:
             async with asyncio.TaskGroup() as group:
-                for work in pay(o, -1), pause(), later, pay(o, 4):
+                for work in pay(o, -1), pause(), pay(o, 3), pay(o, 4):
                     group.create_task(limited(work))
-                del later, work
+                del work
         except* Declined:
             await o.sleep(HOUR)
-        a, b = pay(o, -1), pay(o, 2)
-        await a
-        await b
+        await pay(o, -1)
 
     with Shop(code) as shop, pytest.raises(Declined):
         shop.execute(flow)

@@ -56,34 +56,34 @@ async def dropped_coroutine(o: Orchestration) -> None:
     await charge.call(o, 1)
 
 
-@parks("is_paid is used as a bool")
+@parks("is_paid is never awaited")
 async def forgotten_coroutine(o: Orchestration) -> None:
     if is_paid(o):  # type: ignore[truthy-bool, unused-ignore]  # here
         await charge.call(o, 1)
 
 
-@parks("is_paid is used as a bool")
+@parks("is_paid is never awaited")
 async def forgotten_coroutine_in_a_variable(o: Orchestration) -> None:
-    paid = is_paid(o)
+    paid = is_paid(o)  # here
     await o.sleep(HOUR)
-    if paid:  # here
+    if paid:
         await charge.call(o, 1)
 
 
-@parks("is_paid is used as a bool")
+@parks("is_paid is never awaited")
 async def forgotten_coroutines_in_a_list(o: Orchestration) -> None:
-    paid = [is_paid(o) for _ in "ab"]
-    if all(paid):  # here
+    paid = [is_paid(o) for _ in "ab"]  # here
+    if all(paid):
         await charge.call(o, 1)
 
 
-@parks("is_paid is used as a bool")
+@parks("is_paid is never awaited")
 async def forgotten_coroutine_in_an_argument(o: Orchestration) -> None:
     async def charge_if(paid: object) -> None:
-        if paid:  # here
+        if paid:
             await charge.call(o, 1)
 
-    await charge_if(is_paid(o))
+    await charge_if(is_paid(o))  # here
 
 
 @parks("is_paid is never awaited")
@@ -106,10 +106,10 @@ async def forgotten_gather(o: Orchestration) -> None:
     await charge.call(o, 1)
 
 
-@parks("asyncio.gather is used as a bool")
+@parks("asyncio.gather is never awaited")
 async def gather_as_bool(o: Orchestration) -> None:
-    paid = asyncio.gather(is_paid(o))
-    if paid:  # here
+    paid = asyncio.gather(is_paid(o))  # here
+    if paid:
         await charge.call(o, 1)
 
 

@@ -1,7 +1,7 @@
 """Finds the coroutines and gathers that a run has made and not awaited.
 
-Code may keep one for later. It has forgotten one that it has let go of, has used as a bool, or still has at the end
-of the run. Python has no hook for the making of a coroutine or for its truth, so this module depends on CPython.
+Each must be awaited in the step that has made it, or be given to a task. Python has no hook for the making of a
+coroutine, so this module asks the garbage collector of CPython.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ class _Entry:
     at: str
     step: int
     tasks: set[int]  # the numbers of those that may be meant to await it
-    tested: bool = False
+    handed_over: bool = False
     excused: bool = False
 
     @property
@@ -54,9 +54,11 @@ class Unawaited:
 
     def hand_over(self, coroutine: object, task: int) -> None:
         """Notes the arguments of a new task, such as work that waits for a semaphore."""
-        for argument in gc.get_referents(coroutine) if self._entries else ():
+        for argument in gc.get_referents(coroutine):
+            if type(argument) is types.CoroutineType:
+                self.add_coroutine(argument)
             if entry := self._entries.get(id(argument)):
-                entry.tasks = {task}
+                entry.tasks, entry.handed_over = {task}, True
 
     def add_coroutine(self, coroutine: Any) -> None:
         if sys.version_info < (3, 12) and len(gc.get_referents(coroutine)) <= 3:
@@ -75,15 +77,11 @@ class Unawaited:
         while self.aged:
             self.add_coroutine(self.aged.pop())
 
-    def mark_tested(self, thing: object, at: str) -> None:
-        if entry := self._entries.get(id(thing)):
-            entry.tested, entry.at = True, at or entry.at
-
     def excuse(self, task: int = -1, since: float = math.inf) -> None:
         """Lets a task that has failed leave what it has, or a block what was made since its first step."""
         self.find_new()
         for entry in self._entries.copy().values():
-            if (task in entry.tasks or entry.step >= since) and not entry.tested and not entry.lost:
+            if (task in entry.tasks or entry.step >= since) and not entry.lost:
                 entry.excused = True
 
     def check(self, completes: bool) -> None:
@@ -95,10 +93,8 @@ class Unawaited:
             waits = is_unstarted(entry.thing) if type(entry.thing) is types.CoroutineType else not entry.thing.awaited
             if not waits or (entry.excused and entry.lost):
                 self._remove(key)
-            elif entry.tested:
-                self._note(f"{entry.what} is used as a bool; add await", entry.at)
-            elif not entry.excused and (completes or entry.lost):
-                self._note(f"{entry.what} is never awaited; add await", entry.at)
+            elif not entry.excused and (completes or entry.lost or not entry.handed_over):
+                self._note(f"{entry.what} is never awaited; add await, or use asyncio.create_task", entry.at)
 
     def clear(self) -> None:
         self.aged.clear()
@@ -129,33 +125,3 @@ def young_coroutines() -> list[Any]:
     search = itertools.compress(young, map(operator.is_, map(type, young), itertools.repeat(types.CoroutineType)))
     empty: Iterator[Any] = filter(None, map(list.clear, (young,)))
     return list(itertools.chain(fill, search, empty))
-
-
-def watch_truth(tested: Callable[[Any], None]) -> None:
-    """Gives coroutines a __bool__ that reports its use. They stay true.
-
-    Only that use tells `paid = pay(o); if paid: ship` from code that awaits later. The type is built in, so this
-    sets its slot by hand. If the type is not laid out as expected, such a run is parked at its end instead.
-    """
-    try:
-        import ctypes
-    except ImportError:
-        return
-
-    class Truth:
-        def __bool__(self) -> bool:
-            tested(self)
-            return True
-
-    def slot(cls: type, index: int) -> ctypes.c_void_p:
-        return ctypes.c_void_p.from_address(id(cls) + object.__basicsize__ + index * ctypes.sizeof(ctypes.c_void_p))
-
-    basic_size, as_number, coroutine = 2, 10, types.CoroutineType  # the fields of PyTypeObject after its head
-    if sys.implementation.name != "cpython" or slot(coroutine, basic_size).value != coroutine.__basicsize__:
-        return
-    methods = slot(Truth, as_number).value or 0
-    if slot(coroutine, as_number).value is None and id(Truth) < methods < id(Truth) + sys.getsizeof(Truth):
-        ctypes.pythonapi.Py_IncRef(ctypes.py_object(Truth))  # its methods must outlive the interpreter's end
-        gc.get_referents(vars(coroutine))[0]["__bool__"] = Truth.__bool__
-        ctypes.pythonapi.PyType_Modified(ctypes.py_object(coroutine))
-        slot(coroutine, as_number).value = methods

@@ -17,7 +17,7 @@ from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator
 from typing import Any, NoReturn
 
 from ._errors import Failure, describe, is_answer, mistake_in, printable, stack_of
-from ._forgotten import Unawaited, watch_truth, young_coroutines
+from ._forgotten import Unawaited, young_coroutines
 
 _PACKAGE = os.path.dirname(__file__) + os.sep
 _STANDARD = (sysconfig.get_path("stdlib") + os.sep, "<frozen ")
@@ -125,10 +125,6 @@ class _Group(_Future):
     def __await__(self) -> Generator[Any, None, Any]:
         self.awaited = True
         return super().__await__()
-
-    def __bool__(self) -> bool:
-        _tested(self)
-        return True
 
     def add_done_callback(self, fn: Callable[[Any], object], /, *, context: contextvars.Context | None = None) -> None:
         caller = sys._getframe(1)
@@ -391,13 +387,6 @@ def running(loop: Loop) -> Iterator[None]:
             sys.set_coroutine_origin_tracking_depth(depth)
 
 
-def _tested(thing: Any) -> None:
-    if (loop := current_unless_collecting()) and not loop.dropped and not loop.reading_only:
-        if isinstance(thing, types.CoroutineType):
-            loop.to_await.add_coroutine(thing)
-        loop.to_await.mark_tested(thing, user_line())
-
-
 def refuse_in_orchestrator(message: str) -> None:
     if loop := current():
         loop.refuse(message)
@@ -450,7 +439,6 @@ def watch() -> None:
             loop.note(f"a call of {coroutine.__qualname__} is never awaited; add await", at)
 
     warnings._warn_unawaited_coroutine = unawaited  # type: ignore[attr-defined]
-    watch_truth(_tested)
 
     def gather(cls: type, *args: Any, loop: Any = None) -> Any:
         return asyncio.Future.__new__(_Gather if isinstance(loop, Loop) else cls)
