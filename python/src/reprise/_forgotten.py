@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-_MAX_YOUNG_OBJECTS = 5000  # a program that has turned the collector off must not make each step slower
+_MAX_YOUNG_OBJECTS = 50  # each step searches them, so a collection moves them out of its way
 
 
 @dataclass(slots=True)
