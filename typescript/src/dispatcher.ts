@@ -77,13 +77,13 @@ export class Dispatcher {
     this.#runs.set(to, execution);
     this.#stepping = execution;
     execution.begin(fact, () => {
+      execution.beginsAt(at);
       let input: unknown;
       try {
         input = descriptor.input.decode(parseBody(fact.body));
       } catch (error) {
         return execution.refuse(error);
       }
-      execution.beginsAt(at);
       execution.enter(execution.root, at, () => fn(new Orchestration(execution.root), input), (output) => descriptor.output.encode(output));
     });
   }

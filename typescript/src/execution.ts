@@ -50,8 +50,12 @@ interface Answer {
 type Callback = (fact: Frame) => Answer | undefined;
 
 const notDurable = "an orchestrator must not wait for real I/O, a real timer or a promise of its own; use an activity, o.sleep or o.waitUntil";
+const foundLate = '; the run has passed this line already, so a fix needs o.patched: see "I/O that is found late" in the README of the package';
 const notAwaited = "nothing awaits this call; await it at once, or start it with o.go or o.background";
 const leftPending = "this still waits when its block returns; await the function that it is in, or use start or o.background";
+
+/** A member of a failed Promise.all that waits again after each cancellation would never end. */
+const maxWithdrawals = 1000;
 
 export class Execution {
   info: RunInfo;
@@ -62,6 +66,8 @@ export class Execution {
   /** The values that the code expects, by kind and name. */
   readonly messages = new Map<string, Codec<MaybeSchema>>();
   stepping = false;
+  /** The host waits for an idle frame. */
+  asked = false;
 
   readonly #to: number;
   readonly #send: (frame: Buffer) => void;
@@ -85,8 +91,6 @@ export class Execution {
   #answer: Answer = {};
   #readOnly = false;
   #toldOfNow = false;
-  /** The host waits for an idle frame. */
-  #asked = false;
 
   #bug: Failure | undefined;
   /** The bugs that the step has, unless the code makes up for them before it is idle. */
@@ -105,7 +109,7 @@ export class Execution {
     if (info) this.info = info as RunInfo; // a fork begins
     this.#now = now;
     this.#toldOfNow = false;
-    this.stepping = this.#asked = true;
+    this.stepping = this.asked = true;
     this.promises.beginStep();
     try {
       if (start) start();
@@ -143,6 +147,8 @@ export class Execution {
 
   /** Returns the frames of the step. Call it after Node.js has reported the step's unhandled rejections. */
   finish(): Buffer[] {
+    const library = this.#waits.awaitedLibrary(this.promises); // a pool writes in a later tick
+    if (library) this.park(this.promises.busy.get(library) ?? this.#realWorkAt ?? this.#lastAt, notDurable);
     const { id, err, body }: Answer = this.#bug ? { err: this.#bug } : this.#answer;
     const frames = this.#bug ? [] : this.#commands;
     frames.push(encodeFrame({ op: "idle", to: this.#to, id, err }, body));
@@ -154,7 +160,7 @@ export class Execution {
     }
     this.#commands = [];
     this.#answer = {};
-    this.#asked = false;
+    this.asked = false;
     return frames;
   }
 
@@ -234,7 +240,7 @@ export class Execution {
         (error: unknown) => end(() => {
           const withdrawn = this.#withdrawals.get(error as object);
           if (withdrawn && fateOf(nodeOf(outcome)).is === "wanted") {
-            this.park(withdrawn, "a failed Promise.all has canceled this wait, but the code awaits it again; start it with o.go");
+            this.park(withdrawn, "a failed Promise.all has canceled this wait, but the code awaits it again; keep the future of receive instead");
           }
           const err = failureOrBug(error, this);
           if (err.bug) this.#bug ??= err;
@@ -279,6 +285,7 @@ export class Execution {
     const abandoned = new Set(this.#waits.abandoned());
     const needed = new Set(this.#waits.open.values().flatMap((wait) => (abandoned.has(wait) ? [] : wait.of)));
     const leaving = new Set(this.#returning.keys());
+    const counted = new Set<Node>();
     for (const wait of abandoned) {
       const inner = this.#blocks.get(wait.id); // it is older than the waits in it
       const leaves = leaving.has(wait.block);
@@ -292,6 +299,11 @@ export class Execution {
       const condition = leaves && this.#conditions.delete(wait.id);
       if (condition) this.command(wait.block, { op: "met", of: [wait.id] }, wait.at);
       wait.withdrawn = futures.length > 0 || condition;
+      for (const node of wait.withdrawn ? fateOf(wait.node).reached : []) {
+        if (node.failed || counted.has(node)) continue;
+        counted.add(node);
+        if (++node.withdrawals > maxWithdrawals) this.park(wait.at, "a failed Promise.all cancels this wait, but the code repeats it for ever; rethrow Canceled");
+      }
     }
     for (const block of this.#untidy) {
       const end = this.#returning.get(block);
@@ -325,7 +337,7 @@ export class Execution {
 
   /** Between two steps, the next fact may be days away, so the host hears of a bug at once. */
   #report(bug: Failure): void {
-    if (!this.#bug && !this.#asked) this.#send(encodeFrame({ op: "broken", to: this.#to, err: bug }));
+    if (!this.#bug && !this.asked) this.#send(encodeFrame({ op: "broken", to: this.#to, err: bug }));
     this.#bug ??= bug;
   }
 
@@ -350,8 +362,9 @@ export class Execution {
   }
 
   waitedForRealWork(before?: string): void {
-    if (this.#realWorkAt) this.park(this.#realWorkAt, notDurable);
-    else this.park(before ?? this.#lastAt, `${before ? "before" : "after"} this line: ${notDurable}`);
+    const why = this.asked ? notDurable : notDurable + foundLate;
+    if (this.#realWorkAt) this.park(this.#realWorkAt, why);
+    else this.park(before ?? this.#lastAt, `${before ? "before" : "after"} this line: ${why}`);
   }
 
   /** Names the line for a run that gets stuck before its first command. */
@@ -380,9 +393,11 @@ export class Execution {
     });
   }
 
-  /** Says that the value of the fact does not fit. */
+  /** Says that the value of the fact does not fit, or that its schema has a bug. */
   refuse(error: unknown): void {
-    this.#answer = { err: unfitOrBug(error) };
+    const err = unfitOrBug(error);
+    if (err.bug) this.#bug ??= { ...err, at: err.at ?? this.#lastAt };
+    else this.#answer = { err };
   }
 }
 

@@ -67,7 +67,7 @@ export function branch<T>(block: Block, at: string, fn: () => T | PromiseLike<T>
     if (!execution.stepping) execution.waitedForRealWork(at);
   };
   branches.add(entry);
-  nodeOf(result).wanted = true;
+  nodeOf(result).isBranch = true;
   result.then(check, (error: unknown) => {
     check();
     execution.parkIfBug(error);

@@ -1,6 +1,7 @@
 // Watches what orchestrators do with JavaScript's own tools. Code outside a run is never affected.
-import { createHook } from "node:async_hooks";
-import type { Block } from "./execution.ts";
+import { createHook, executionAsyncResource } from "node:async_hooks";
+import { Socket } from "node:net";
+import type { Block, Execution } from "./execution.ts";
 import { ambient, nodeOf } from "./promises.ts";
 import { callSites, checkSitesAreKnown, here, siteOf } from "./site.ts";
 
@@ -15,7 +16,10 @@ export function installGuards(): void {
   guardRace("any");
   watchGroup("all");
   watchGroup("allSettled");
+  watchFromAsync();
+  watchDisposal();
   watchFetch();
+  watchSockets();
   catchRejections();
   createHook({ init: onResource, trackPromises: false }).enable();
 }
@@ -76,6 +80,62 @@ function watchGroup(name: "all" | "allSettled"): void {
   });
 }
 
+type Method = (this: object, ...args: unknown[]) => unknown;
+
+/** Replaces a built-in method for the code of a step. */
+function intercept(owner: object, key: PropertyKey, call: (native: Method, self: object, args: unknown[]) => unknown): void {
+  Reflect.set(owner, key, new Proxy(Reflect.get(owner, key) as Method, {
+    apply: (native, self: object, args: unknown[]) => (steppingBlock() ? call(native, self, args) : native.apply(self, args)),
+  }));
+}
+
+/** V8's hooks do not see the awaits of built-in functions. This records that waiter awaits the results of a callback. */
+function awaitedBy(waiter: object, callback: unknown): unknown {
+  if (typeof callback !== "function") return callback;
+  return new Proxy(callback, { apply: (fn, self, args) => link(Reflect.apply(fn, self, args), waiter) });
+}
+
+function link(value: unknown, waiter: object): unknown {
+  if (typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then !== "function") return value;
+  const promise = Promise.resolve(value);
+  nodeOf(promise).waiters.push(nodeOf(waiter));
+  return promise;
+}
+
+/** Returns the promise of a built-in function that goes on for as long as its callbacks. */
+function resultOf(waiter: object, result: unknown): unknown {
+  const node = nodeOf(result as object);
+  nodeOf(waiter).waiters.push(node);
+  const [caller] = callSites(8, resultOf).map(siteOf).filter(({ owner }) => owner !== "package");
+  if (caller?.owner === "user") steppingBlock()?.execution.promises.mustAwait(node, caller.at);
+  return result;
+}
+
+function watchFromAsync(): void {
+  intercept(Array, "fromAsync", (native, self, [items, map, ...rest]) => {
+    const call = {};
+    for (const item of Array.isArray(items) ? items : []) if (item instanceof Promise) link(item, call);
+    return resultOf(call, native.call(self, items, awaitedBy(call, map), ...rest));
+  });
+}
+
+function watchDisposal(): void {
+  const { prototype } = AsyncDisposableStack;
+  intercept(prototype, "defer", (native, stack, [dispose]) => native.call(stack, awaitedBy(stack, dispose)));
+  intercept(prototype, "adopt", (native, stack, [value, dispose]) => native.call(stack, value, awaitedBy(stack, dispose)));
+  intercept(prototype, "use", (native, stack, [value]) => {
+    const dispose = (value as Partial<AsyncDisposable> | undefined)?.[Symbol.asyncDispose];
+    native.call(stack, typeof dispose === "function" ? { [Symbol.asyncDispose]: awaitedBy(stack, dispose.bind(value)) } : value);
+    return value;
+  });
+  intercept(prototype, "move", (native, stack) => {
+    const moved = native.call(stack) as object;
+    nodeOf(stack).waiters.push(nodeOf(moved));
+    return moved;
+  });
+  for (const key of ["disposeAsync", Symbol.asyncDispose]) intercept(prototype, key, (native, stack) => resultOf(stack, native.call(stack)));
+}
+
 /** A listener would not do: it would hide the rejections of other code, and other listeners would end the process for ours. */
 function catchRejections(): void {
   const ours = new WeakSet<object>();
@@ -106,17 +166,59 @@ function watchFetch(): void {
   });
 }
 
-const realWork = new Set(["fetch", "Timeout", "Immediate", "FSREQPROMISE", "FSREQCALLBACK", "GETADDRINFOREQWRAP", "TCPWRAP", "PROCESSWRAP"]);
+/** A query on a pooled connection starts no resource; it only writes. */
+function watchSockets(): void {
+  for (const key of ["_write", "_writev"]) {
+    const native = Reflect.get(Socket.prototype, key) as Method;
+    Reflect.set(Socket.prototype, key, function write(this: Socket, ...args: unknown[]): unknown {
+      const execution = ambient.getStore()?.execution;
+      if (execution?.asked && this !== process.stdout && this !== process.stderr) beganIO(execution, originOf(callSites(64, write)));
+      return native.apply(this, args);
+    });
+  }
+}
+
+/** The user's line, and the libraries that work for it. */
+interface Origin {
+  at: string | undefined;
+  libraries: string[];
+}
+
+/** The origins of ticks and the like, whose own stacks do not reach the user's code. */
+const origins = new WeakMap<object, Origin>();
+
+/** A library that has called the user's code, as p-limit does, has no part in what that code does. */
+function originOf(calls: NodeJS.CallSite[]): Origin {
+  const stack = calls.filter((call) => !call.isAsync()).map(siteOf);
+  const end = stack.findIndex(({ owner }) => owner === "user" || owner === "package");
+  const earlier = end < 0 ? origins.get(executionAsyncResource()) : undefined;
+  const libraries = (end < 0 ? stack : stack.slice(0, end)).flatMap(({ library }) => library ?? []);
+  return {
+    at: calls.map(siteOf).find(({ owner }) => owner === "user")?.at ?? earlier?.at,
+    libraries: [...new Set([...libraries, ...earlier?.libraries ?? []])],
+  };
+}
+
+function beganIO({ promises: { busy } }: Execution, { at, libraries }: Origin): void {
+  for (const library of libraries) busy.set(library, at ?? busy.get(library));
+}
+
+const realIO = new Set(["FSREQPROMISE", "FSREQCALLBACK", "GETADDRINFOREQWRAP", "TCPWRAP", "PROCESSWRAP"]);
+const realWork = new Set([...realIO, "fetch", "Timeout", "Immediate"]);
 
 /**
  * Is called for each timer, socket and the like. If the user's own code starts one, that is a bug. A library, such as a logger,
  * may start one that nobody waits for. Then its line is only kept, in case the run gets stuck.
  */
-function onResource(_id: number, type: string): void {
-  const execution = steppingBlock()?.execution;
-  if (!execution) return;
-  const sites = callSites(64, onResource).map(siteOf);
+function onResource(_id: number, type: string, _trigger?: number, resource?: object): void {
+  const execution = ambient.getStore()?.execution;
+  if (!execution?.asked) return;
+  const calls = callSites(64, onResource);
+  const sites = calls.map(siteOf);
   if (sites.some(({ at }) => at.startsWith("node:internal/console"))) return;
+  if (realIO.has(type)) beganIO(execution, originOf(calls));
+  else if (resource) origins.set(resource, originOf(calls));
+  if (!execution.stepping) return;
   const outside = sites.filter(({ owner }) => owner === "user" || owner === "library");
   const own = outside.find(({ owner }) => owner === "user");
   if (own) execution.beganRealWork(own.at, own === outside[0] && realWork.has(type));

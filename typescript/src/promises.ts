@@ -14,8 +14,12 @@ export class Node {
   /** The promises that cannot settle before this one. A call of a promise's `resolve` leaves no such trace. */
   readonly waiters: Node[] = [];
   pending = true;
-  /** The host or `o.go` waits for it. */
+  /** The host waits for it. */
   wanted = false;
+  /** It is the result of `o.go`, so it is wanted until a failed Promise.all has left it behind. */
+  isBranch = false;
+  /** In how many steps a wait that leads to it was withdrawn. */
+  withdrawals = 0;
   /** It is a Promise.all that has failed, so it waits for its members no more. */
   failed = false;
   /** For an async function: where its text begins. */
@@ -52,12 +56,12 @@ export function nodeOf(promise: object): Node {
   return node;
 }
 
-export function fateOf(start: Node): Fate {
+export function fateOf(start: Node, withBranches = true): Fate {
   const reached = new Set([start]);
   let is: Fate["is"] = "detached";
   for (const node of reached) {
     if (node.failed) is = "abandoned";
-    else if (node.wanted) return { is: "wanted", reached };
+    else if (node.wanted || (withBranches && node.isBranch && fateOf(node, false).is !== "abandoned")) return { is: "wanted", reached };
     else for (const waiter of node.waiters) reached.add(waiter);
   }
   return { is, reached };
@@ -71,8 +75,14 @@ export class Promises {
   readonly chains = new Map<Node, { at: string; block: Block }>();
   /** The pending promises that code resolves by hand. */
   readonly deferred = new Set<Node>();
+  /** Those of them that a library has made in this step, with its directory. */
+  readonly promisedBy = new Map<Node, string>();
+  /** The libraries that have begun I/O for this step, with the user's line if that is known. */
+  readonly busy = new Map<string, string | undefined>();
 
   beginStep(): void {
+    this.promisedBy.clear();
+    this.busy.clear();
     // eslint-disable-next-line @typescript-eslint/no-this-alias -- the hooks serve one step at a time
     open = this;
     stopHooks ??= promiseHooks.createHook({ init: onInit, before: onBefore, after: onAfter, settled: onSettled }) as () => void;
@@ -120,7 +130,9 @@ function onInit(promise: Promise<unknown>, parentPromise: Promise<unknown> | und
     if (owner === "user") open.chains.set(node, { at, block });
     if (!caller && job) node.waiters.push(job); // that was resolved with a promise, and now follows it
   } else if (top?.isConstructor() || top?.getFunctionName() === "withResolvers") {
-    if (siteOf(calls[1]).owner !== "package") open.deferred.add(node);
+    const { owner, library } = siteOf(calls[1]);
+    if (owner !== "package") open.deferred.add(node);
+    if (library) open.promisedBy.set(node, library);
   }
 }
 

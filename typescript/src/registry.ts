@@ -53,6 +53,9 @@ export function keyOf(first = "", second = ""): string {
   return `${first}\n${second}`;
 }
 
+/** What tsc, esbuild, Babel and SWC make of `async` for an old target. The guards of a run cannot follow that. */
+const asyncHelpers = /\b(?:__awaiter|__async|_asyncToGenerator|_async_to_generator)\b/;
+
 /** Binds functions to descriptors. A Worker is one, and so is a TestNode. */
 export class Registry {
   /** @internal */
@@ -90,6 +93,9 @@ export class Registry {
     const put = <D extends { name: string }, C>(map: Map<string, Binding<D, C>>, key: string, descriptor: D) => {
       if (typeof fn !== "function" || fn.constructor.name.includes("Generator")) {
         throw new TypeError(`bind ${descriptor.name}: this needs a plain or an async function; replace yield* by await`);
+      }
+      if (descriptor instanceof Orchestrator && fn.constructor.name !== "AsyncFunction" && asyncHelpers.test(String(fn))) {
+        throw new TypeError(`bind ${descriptor.name}: the compiler has replaced its async functions; set the target to ES2017 or later`);
       }
       if (!replace || !map.has(key)) this.#checkOpen();
       const old = map.get(key);

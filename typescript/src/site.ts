@@ -8,6 +8,8 @@ export interface Site {
   /** "file:line" */
   readonly at: string;
   readonly owner: "user" | "library" | "package" | "node";
+  /** The directory of the library. */
+  readonly library?: string | undefined;
 }
 
 /** Returns "file:line" of the code that has called the caller of this function. */
@@ -43,7 +45,9 @@ export function siteOf(call: NodeJS.CallSite | undefined): Site {
   let site = sites.get(file)?.get(call.getPosition());
   if (!site) {
     const { path, line } = originOf(call);
-    site = { at: `${path}:${line}`, owner: ownerOf(path, line) };
+    const owner = ownerOf(path, line);
+    const library = owner === "library" ? /^.*node_modules[/\\](?:@[^/\\]+[/\\])?[^/\\]+/.exec(sourceOf(path, line))?.[0] : undefined;
+    site = { at: `${path}:${line}`, owner, library };
     sites.set(file, (sites.get(file) ?? new Map<number, Site>()).set(call.getPosition(), site));
   }
   return site;

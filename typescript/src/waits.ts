@@ -45,6 +45,18 @@ export class Waits {
     return this.open.values().filter((wait) => !wait.background && fateOf(wait.node).is === "abandoned").toArray();
   }
 
+  /**
+   * Returns a library that has begun I/O, and has made a promise that the code waits for. A logger only does the first.
+   * A promise that one of the waits may resolve does not count.
+   */
+  awaitedLibrary({ promisedBy, busy }: Promises): string | undefined {
+    const mayResolve = (node: Node) => this.open.values().some((wait) => {
+      const { is, reached } = fateOf(wait.node);
+      return !wait.background && (is === "detached" || reached.has(node));
+    });
+    return promisedBy.entries().find(([node, library]) => busy.has(library) && node.pending && fateOf(node).is === "wanted" && !mayResolve(node))?.[1];
+  }
+
   /** Returns a wait for a message that has lost a hand-made race: all promises that could pass its result on have settled. */
   loser({ deferred }: Promises): Waiting | undefined {
     for (const wait of deferred.size > 0 ? this.#fresh : []) {

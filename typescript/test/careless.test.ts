@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { stat } from "node:fs/promises";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect, createServer as createSocketServer, type Socket } from "node:net";
 import { after, test } from "node:test";
 import { setTimeout as realSleep } from "node:timers/promises";
+import { runInThisContext } from "node:vm";
 import { Activity, Canceled, defineError, ExternalEvent, type Orchestration, Orchestrator, Saga, type Schema, unchecked } from "@reprise-run/sdk";
 import { TestNode } from "@reprise-run/sdk/testing";
 import { z } from "zod";
@@ -27,6 +28,21 @@ const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 
 /** Is like a query on a pooled connection, which starts no new resource. */
 const query = () => new Promise<void>(() => undefined);
+
+const silent = createSocketServer((socket) => socket.resume()).listen(0, "127.0.0.1");
+await once(silent, "listening");
+const pooled = connect((silent.address() as AddressInfo).port, "127.0.0.1");
+await once(pooled, "connect");
+after(() => {
+  pooled.destroy();
+  silent.close();
+});
+
+/** Makes a function that seems to come from a library, which has an open connection. */
+function library(name: string, source: string): (fn?: () => unknown) => Promise<unknown> {
+  const make = runInThisContext(`(socket) => ${source}`, { filename: `/app/node_modules/${name}/index.js` }) as (socket: Socket) => never;
+  return make(pooled);
+}
 
 async function run(code: (o: Orchestration) => unknown, ledger: string[] = [], drive?: (node: TestNode) => Promise<void>): Promise<unknown> {
   await using node = new TestNode();
@@ -143,6 +159,65 @@ parks("a request with a body", /real I\/O/, [], async (o) => {
   await Promise.all([Charge.call(o, order), fetch(url, { method: "POST", body: "a" })]); // here: a request with a body
 });
 
+parks("a query on an open connection", /real I\/O.*waitUntil(?!;)/, [], async (o) => {
+  Charge.start(o, order);
+  o.background(() => Approved.wait(o));
+  await library("db", "() => new Promise(() => socket.write('?'))")(); // here: a query on an open connection
+});
+
+parks("a query that a pool writes later", /real I\/O.*waitUntil(?!;)/, [], async (o) => {
+  const pool = library("pool", "async () => { await 0; await new Promise(() => process.nextTick(() => socket.write('?'))); }");
+  const answer = async () => await pool(); // here: a query that a pool writes later
+  await Promise.all([Charge.call(o, order), answer()]);
+});
+
+test("a logger may write to a socket, also inside of another library", async () => {
+  const log = library("logger", "async () => await new Promise(() => socket.write('!'))");
+  const limit = library("limit", "(fn) => new Promise((resolve) => resolve(fn()))");
+  const ledger: string[] = [];
+  await run((o) => limit(() => {
+    log();
+    return Charge.call(o, order);
+  }), ledger);
+  for (const settle of ["resolve(fn())", "fn().then(resolve)"]) {
+    const audited = library("audit", `(fn) => new Promise((resolve) => { socket.write('!'); ${settle}; })`);
+    await run((o) => audited(() => Charge.call(o, order)), ledger);
+  }
+  assert.deepEqual(ledger, ["charge", "charge", "charge"]);
+});
+
+parks("a wait that is repeated after each cancellation", /rethrow Canceled/, [], async (o) => {
+  const insist = async () => {
+    for (;;) await Approved.wait(o).catch(() => undefined); // here: a wait that is repeated after each cancellation
+  };
+  await Promise.all([insist(), Decline.call(o)]).catch(declined);
+});
+
+parks("a forgotten Array.fromAsync", /o\.go/, [], async (o) => {
+  Array.fromAsync([1], async () => await Charge.call(o, order)); // here: a forgotten Array.fromAsync
+  await Refund.call(o, order);
+});
+
+const unstable = z.object({ id: z.string().default(() => crypto.randomUUID()) }).prefault({});
+
+parks("a result whose schema makes an ID", /another result each time/, ["charge"], async (o) => {
+  await new Activity("charge", { input: z.unknown(), output: unstable }).call(o, order); // here: a result whose schema makes an ID
+});
+
+test("an input whose schema makes an ID parks the run", async () => {
+  await using node = new TestNode();
+  node.bind(new Orchestrator("main", { input: unstable }), () => undefined); // here: an input
+  const error = await node.run(Main).then(() => "", String);
+  assert.match(error, /parked.*another result each time/);
+  assertNamesLine(error, import.meta.filename, "an input");
+});
+
+test("bind refuses an orchestrator that was compiled for an old target", async () => {
+  await using node = new TestNode();
+  const compiled = library("old", "function (o) { return __awaiter(this, void 0, void 0, function* () {}); }");
+  assert.throws(() => node.bind(Main, compiled as never), /ES2017/);
+});
+
 parks("a promise of its own", /after this line/, ["charge"], async (o) => {
   await Charge.call(o, order); // here: a promise of its own
   await new Promise(() => undefined);
@@ -218,6 +293,10 @@ test("a branch may fail before it is awaited", async () => {
 
 test("the code may return after Promise.all has failed", async () => {
   assert.equal(await run((o) => Promise.all([Decline.call(o), Approved.wait(o)]).catch(() => "declined")), "declined");
+  const ledger: string[] = [];
+  const work = (o: Orchestration) => o.go(() => Charge.call(o, order).then(() => Charge.call(o, order)));
+  await run((o) => Promise.all([Decline.call(o), o.go(() => Approved.wait(o)), work(o)]).catch(declined), ledger);
+  assert.deepEqual(ledger, ["charge", "charge"]);
 });
 
 async function approveLater(node: TestNode): Promise<void> {
@@ -235,6 +314,8 @@ for (const [name, wait] of Object.entries<(o: Orchestration) => PromiseLike<unkn
   "a future": (o) => Approved.receive(o),
   "a race": (o) => o.race([Approved.receive(o), o.timer("1d")]),
   "a scope": (o) => o.within("1d", () => Approved.wait(o)),
+  "a branch": (o) => o.go(() => Approved.wait(o)),
+  "Array.fromAsync": (o) => Array.fromAsync([1], async () => await Approved.wait(o)),
   "a helper that waits later": async (o) => {
     const inner = async () => await Approved.wait(o);
     await o.sleep("1m");
@@ -259,9 +340,17 @@ test("a failed Promise.all cancels no wait that the code still has", async () =>
     await approval;
   };
   await run(again((o) => Approved.receive(o)), [], approveLater);
-  await run(again((o) => o.go(() => Approved.wait(o))), [], approveLater);
+  await run(again((o) => o.go(() => o.sleep("1h"))));
+  await run(async (o) => {
+    const approval = o.go(() => Approved.wait(o));
+    const later = o.go(() => approval);
+    await group(o, approval);
+    await o.sleep("1m");
+    await later;
+  }, [], approveLater);
   await run(async (o) => (await Promise.all([Approved.wait(o), group(o)])).length, [], approveLater);
   await assert.rejects(run(again((o) => Approved.wait(o))), /parked.*awaits it again/);
+  await assert.rejects(run(again((o) => o.go(() => Approved.wait(o)))), /parked.*awaits it again/);
 });
 
 test("a block lets the members of a failed Promise.all finish their work, but not their waits", async () => {
@@ -292,6 +381,21 @@ test("deferred promises, callbacks and async generators work", async () => {
     for await (const paid of pay()) await Refund.call(o, order).then(() => paid);
   }, ledger, approveLater);
   assert.deepEqual(ledger, ["charge", "charge", "refund"]);
+});
+
+test("Array.fromAsync and AsyncDisposableStack await their callbacks", async () => {
+  const ledger: string[] = [];
+  assert.deepEqual(await run(async (o) => {
+    const refund = async () => await Refund.call(o, order);
+    await using stack = new AsyncDisposableStack();
+    stack.defer(refund);
+    stack.adopt(1, () => refund());
+    stack.use({ [Symbol.asyncDispose]: refund });
+    await using _moved = stack.move();
+    await Array.fromAsync([1, 2].map(async (n) => await o.sleep(n)));
+    return await Array.fromAsync([1, 2], async (n, i) => await Charge.call(o, order).then(() => n + i));
+  }, ledger), [1, 3]);
+  assert.deepEqual(ledger, ["charge", "charge", "refund", "refund", "refund"]);
 });
 
 test("the end of a test reports a parked run", async () => {

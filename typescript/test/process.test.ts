@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { Activity, Client, ExternalEvent, Orchestrator, ResultPending, Saga, Stream, Worker } from "@reprise-run/sdk";
+import { Activity, Client, ExternalEvent, type Orchestration, Orchestrator, ResultPending, Saga, Stream, Worker } from "@reprise-run/sdk";
 import { z } from "zod";
 import { assertNamesLine, binary, startNode } from "./support.ts";
 
@@ -181,6 +181,41 @@ test("the host hears at once of a library's I/O beside a wait", async () => {
   const error = await worker.run().then(() => "", String);
   assert.match(error, /real I\/O/);
   assertNamesLine(error, import.meta.filename, "after the I/O");
+});
+
+test("a patch and an event repair a run whose I/O was found late", async () => {
+  const Late = new Orchestrator("late", { output: z.number() });
+  const Lookup = new Activity("lookup", { output: z.number() });
+  const Resume = new ExternalEvent("resume");
+  const answer = Promise.withResolvers<number>();
+  const why = async () => (await promisify(execFile)(binary, ["why", "late", "--address", node.address])).stdout;
+  let lookups = 0;
+  const serve = async (lookUp: (o: Orchestration) => Promise<number>) => {
+    const worker = new Worker({ addresses });
+    worker.bind(Lookup, () => ++lookups);
+    worker.bind(Late, async (o) => {
+      o.background(() => new ExternalEvent("stop").wait(o));
+      await Lookup.call(o);
+      const found = await lookUp(o);
+      await o.sleep(1);
+      return found;
+    });
+    await worker.start();
+    return worker;
+  };
+  const run = await node.client.start(Late, "late");
+  {
+    await using _ = await serve(() => answer.promise);
+    while (lookups === 0 || !(await why()).includes('event "stop"')) await sleep(50);
+    answer.resolve(0);
+    while (!(await why()).includes("a fix needs o.patched")) await sleep(50);
+  }
+  await using _ = await serve(async (o) => {
+    if (!(await o.patched("lookup"))) await Resume.wait(o);
+    return await Lookup.call(o);
+  });
+  await node.client.raise("late", Resume);
+  assert.equal(await run.result(), 2);
 });
 
 test("a heartbeat behind a full pipe is sent when there is room", async () => {
