@@ -37,6 +37,18 @@ def test_trouble_is_retried_with_the_same_key_and_the_progress() -> None:
     assert len(keys) == 1
 
 
+def test_an_activity_that_cancels_its_own_task_is_retried() -> None:
+    @reprise.activity("watched")
+    async def watched() -> int:
+        if reprise.attempt().number == 1 and (task := asyncio.current_task()):
+            asyncio.get_running_loop().call_soon(task.cancel)
+            await asyncio.Event().wait()
+        return reprise.attempt().number
+
+    with Environment([watched]) as env:
+        assert env.execute(watched.job()) == 2
+
+
 def test_an_error_has_each_class_whose_code_it_has() -> None:
     @reprise.activity("pay", retry=reprise.Retry(5, not_on=[Declined]))
     async def pay() -> None:

@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import gc
+import traceback
+import weakref
 import zoneinfo
 from collections.abc import AsyncIterator
 from typing import Any
@@ -74,6 +76,88 @@ def test_a_failure_may_leave_a_coroutine() -> None:
     with Shop(code) as shop, pytest.raises(Declined):
         shop.execute(flow)
     assert shop.done == []
+
+
+def test_a_failed_gather_may_leave_the_arguments_of_its_tasks() -> None:
+    async def code(o: Orchestration) -> list[str]:
+        turn = asyncio.Semaphore(1)
+
+        async def limited(*works: reprise.Wait[str], **named: list[reprise.Wait[str]]) -> list[str]:
+            async with turn:
+                return [await work for work in (*works, *named.get("more", ()))]
+
+        first, second = await asyncio.gather(limited(pay(o, 1), pay(o, 2)), limited(more=[pay(o, 3)]))
+        with contextlib.suppress(Declined):
+            await asyncio.gather(*[limited(pay(o, cents)) for cents in (-1, 4, 5)])
+        return first + second
+
+    assert run(code) == ["receipt 1", "receipt 2", "receipt 3"]
+
+
+def test_finished_runs_are_freed() -> None:
+    class Cycle:
+        def __init__(self) -> None:
+            self.itself, self.rows = self, [[n] for n in range(100)]
+
+    alive = weakref.WeakSet[Cycle]()
+
+    async def code(o: Orchestration) -> None:
+        alive.add(state := Cycle())
+        await pay(o, len(state.rows))
+
+    gc.freeze()  # a full collection waits until the old objects have grown by a quarter
+    gc.collect()
+    try:
+        with Shop(code) as shop:
+            for _ in range(150):
+                shop.execute(flow)
+    finally:
+        gc.unfreeze()
+    assert len(alive) < 100
+
+
+@pytest.mark.parametrize("enabled", [True, False])
+def test_a_step_pauses_the_collector_and_keeps_its_settings(enabled: bool) -> None:
+    async def code(o: Orchestration) -> bool:
+        await pay(o, len(rows := [[n] for n in range(1000)]))
+        return gc.isenabled() or not rows
+
+    threshold = gc.get_threshold()
+    (gc.enable if enabled else gc.disable)()
+    try:
+        assert run(code) is False
+        with reprise._loop._one_step:  # the last step has ended
+            assert (gc.isenabled(), gc.get_threshold()) == (enabled, threshold)
+    finally:
+        gc.enable()
+
+
+def test_gather_and_shield_may_wait_for_a_future_that_an_update_ends() -> None:
+    answer = reprise.Update[str, None]("answer")
+
+    async def code(o: Orchestration) -> list[str]:
+        future: asyncio.Future[str] = asyncio.get_running_loop().create_future()
+        answer.handle(o, future.set_result)
+        with contextlib.suppress(TimeoutError):
+            async with o.within(HOUR):
+                await asyncio.shield(future)
+        return list(await asyncio.gather(future, pay(o, 1)))
+
+    with Shop(code) as shop:
+        started = shop.start(flow)
+        shop.sleep(2 * HOUR)
+        shop.update(started, answer, "yes")
+        assert shop.result(started) == ["yes", "receipt 1"]
+
+
+def test_a_traceback_may_be_formatted() -> None:
+    async def code(o: Orchestration) -> str:
+        try:
+            return await pay(o, -1)
+        except Declined:
+            return traceback.format_exc()
+
+    assert "no funds" in run(code)
 
 
 def test_a_canceled_scope_may_leave_its_tasks() -> None:

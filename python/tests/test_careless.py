@@ -100,6 +100,37 @@ async def forgotten_coroutine_in_a_handler(o: Orchestration) -> None:
     reprise.Query[None, str]("paid").handle(o, lambda: str(paid))
 
 
+@parks("is_paid is never awaited")
+async def forgotten_coroutine_in_garbage(o: Orchestration) -> None:
+    state: list[object] = [is_paid(o)]  # here
+    state.append(state)
+    del state
+    gc.collect()
+    await charge.call(o, 1)
+
+
+@parks("is_paid is never awaited")
+async def forgotten_coroutine_beside_a_task_that_fails(o: Orchestration) -> None:
+    async def item(valid: bool) -> None:
+        if not valid:
+            raise Declined
+        paid = [is_paid(o)]  # here
+        if all(paid):
+            await charge.call(o, 1)
+
+    await asyncio.gather(item(False), item(True), item(False), return_exceptions=True)
+
+
+@parks("is_paid is never awaited")
+async def coroutine_that_its_task_leaves(o: Orchestration) -> None:
+    async def skip(work: object) -> None:
+        await o.sleep(HOUR)
+
+    paid = is_paid(o)  # here
+    await asyncio.gather(skip(paid))
+    await charge.call(o, 1)
+
+
 @parks("asyncio.gather is never awaited")
 async def forgotten_gather(o: Orchestration) -> None:
     asyncio.gather(charge.call(o, -1), is_paid(o))  # here

@@ -318,3 +318,39 @@ def test_a_patch_keeps_which_fields_are_set() -> None:
     shape = shape_of(Patch)
     patch = shape.read(shape.write(Patch(name="Ada", phone=None)), INPUT)
     assert patch.model_dump(exclude_unset=True) == {"name": "Ada", "phone": None}
+
+
+def test_a_model_with_code_may_have_a_model_in_any() -> None:
+    class Address(pydantic.BaseModel):
+        city: str
+        zip: str | None = None
+
+    class Hook(pydantic.BaseModel):
+        url: pydantic.HttpUrl
+        data: dict[str, Any]
+
+    hook = Hook(url=pydantic.HttpUrl("http://a.example"), data={"to": Address(city="Ulm")})
+    assert shape_of(Hook).write(hook) == {"url": "http://a.example/", "data": {"to": {"city": "Ulm"}}}
+
+
+def test_a_default_that_a_constraint_would_change_is_refused() -> None:
+    class Price(pydantic.BaseModel):
+        currency: Annotated[str, pydantic.StringConstraints(to_upper=True)] = "eur"
+
+    class Loud(pydantic.BaseModel, str_to_upper=True):
+        currency: str = "eur"
+
+    for cls in Price, Loud:
+        assert shape_of(cls).write(cls(currency="usd")) == {"currency": "USD"}
+        with pytest.raises(reprise.Unfit, match="would arrive with another value"):
+            shape_of(cls).write(cls())
+
+
+def test_a_decimal_is_read_from_a_number_behind_a_validator() -> None:
+    class Priced(Prepared):
+        price: Decimal
+
+    data = {"at": "2030-01-02T00:00:00Z", "flags": [False, 2], "price": 9.99}
+    assert shape_of(Priced).read(data, INPUT).price == Decimal("9.99")
+    with pytest.raises(reprise.Unfit, match="another type"):
+        shape_of(Priced).read(data | {"at": 1893542400}, INPUT)

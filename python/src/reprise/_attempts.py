@@ -225,8 +225,7 @@ class Attempts:
                 raise
             except BaseException as e:
                 error = e
-            unasked = isinstance(error, asyncio.CancelledError) and task.cancelling() and not a.canceled
-            if not unasked and not self._canary.cancelling():
+            if not self._canary.cancelling():
                 self._finish(a, activity, result, error)
 
         def ended(_: object) -> None:

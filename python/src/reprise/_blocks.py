@@ -73,9 +73,7 @@ class Scope(_Durable):
         if interrupted:
             run.cancel_at_next_wait()
         outer = BLOCK.get()
-        self._block = Block(
-            pending.id, outer, pending.id if self._kind == "critical" else outer.section, run.to_await.step
-        )
+        self._block = Block(pending.id, outer, pending.id if self._kind == "critical" else outer.section)
         self._token = BLOCK.set(self._block)
         return self
 

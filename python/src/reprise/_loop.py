@@ -17,7 +17,7 @@ from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator
 from typing import Any, NoReturn
 
 from ._errors import Failure, describe, is_answer, mistake_in, printable, stack_of
-from ._forgotten import Unawaited, young_coroutines
+from ._forgotten import Unawaited, is_of_a_run, pause_collector, resume_collector
 
 _PACKAGE = os.path.dirname(__file__) + os.sep
 _STANDARD = (sysconfig.get_path("stdlib") + os.sep, "<frozen ")
@@ -111,20 +111,18 @@ class _Signal(_Future):
     """Other code of the run ends it, as for a lock, an event or a queue. The host knows of the wait."""
 
     def __await__(self) -> Generator[Any, None, Any]:
-        if not self.done():
-            loop: Any = self.get_loop()
-            yield from loop.wait_for_signal(self)
-        return self.result()
+        return _signaled(self)
 
 
 class _Group(_Future):
     """Takes the outcomes of tasks, as for gather. So the code must look at it in their place."""
 
     awaited = False
+    _children: Iterable[object]
 
     def __await__(self) -> Generator[Any, None, Any]:
         self.awaited = True
-        return super().__await__()
+        return _signaled(self) if _needs_signal(self) else super().__await__()
 
     def add_done_callback(self, fn: Callable[[Any], object], /, *, context: contextvars.Context | None = None) -> None:
         caller = sys._getframe(1)
@@ -149,6 +147,20 @@ class _Gather(_Group, _GatheringFuture):  # type: ignore[misc]
         _GatheringFuture.__init__(self, children, loop=loop)
         self.number = loop.next_number()
         loop.to_await.add(self, "asyncio.gather", user_line())
+
+
+def _signaled(future: asyncio.Future[Any]) -> Generator[Any, None, Any]:
+    if not future.done():
+        loop: Any = future.get_loop()
+        yield from loop.wait_for_signal(future)
+    return future.result()
+
+
+def _needs_signal(future: object) -> bool:
+    """A group makes no task for a future, so nothing else would tell the host of that wait."""
+    if isinstance(future, _Group):
+        return any(map(_needs_signal, future._children))
+    return isinstance(future, _Signal) and not future.done()
 
 
 def _is_asyncio(caller: types.FrameType) -> bool:
@@ -248,13 +260,11 @@ class Loop(asyncio.AbstractEventLoop):
                 continue
             if isinstance(task := getattr(callback, "__self__", None), Task):
                 self._moved[task] = None
-                self.to_await.moved.add(task.number)
+            self.to_await.turn_to(task if isinstance(task, Task) else None)
             try:
                 context.run(callback, *args)
             except BaseException as e:
                 self.blame(e)
-            if isinstance(task, Task) and task.done() and (task.cancelled() or task._exception is not None):
-                self.to_await.excuse(task.number)
         self.note("the code spins without waiting for a step; use o.wait_until")
 
     def inspect_tasks(self) -> None:
@@ -300,6 +310,7 @@ class Loop(asyncio.AbstractEventLoop):
         future: _Future
         if caller.f_code is asyncio.shield.__code__:
             future = _Group(loop=self)
+            future._children = [caller.f_locals.get("inner")]
             self.to_await.add(future, "asyncio.shield", user_line())
         elif caller.f_globals.get("__name__") == "asyncio.taskgroups":  # a cancellation reaches its tasks
             future = _Future(loop=self)
@@ -321,7 +332,7 @@ class Loop(asyncio.AbstractEventLoop):
         task = Task(coro if asyncio.iscoroutine(coro) else _awaiting(coro), loop=self, name=name, context=context)
         task.context, task.at, task.parent = context, user_line(), asyncio.current_task(self)  # type: ignore[assignment]
         task.number = self.next_number()
-        self.to_await.hand_over(coro, task.number)
+        self.to_await.hand_over(coro, task)
         self.tasks[task] = None
         return task
 
@@ -378,6 +389,7 @@ def running(loop: Loop) -> Iterator[None]:
         sys.set_asyncgen_hooks(None, loop.close_generator)
         asyncio._set_running_loop(loop)
         _stepping = loop
+        pause_collector()
         try:
             yield
         finally:
@@ -385,6 +397,7 @@ def running(loop: Loop) -> Iterator[None]:
             asyncio._set_running_loop(None)
             sys.set_asyncgen_hooks(*hooks)
             sys.set_coroutine_origin_tracking_depth(depth)
+            resume_collector()
 
 
 def refuse_in_orchestrator(message: str) -> None:
@@ -413,7 +426,17 @@ _BLOCKING |= dict.fromkeys(
 )
 _BLOCKING["sqlite3.connect"] = f"an orchestrator cannot use a database; {_IO}"
 # These read or write in some processes and not in others, and decide nothing.
-_HARMLESS = ("importlib", "_frozen_importlib", "linecache", "logging", "zoneinfo", "coverage", "pdb", "bdb")
+_HARMLESS = {
+    "importlib",
+    "_frozen_importlib",
+    "linecache",
+    "traceback",
+    "logging",
+    "zoneinfo",
+    "coverage",
+    "pdb",
+    "bdb",
+}
 _watching = False
 _one_step = threading.Lock()
 _stepping: Loop | None = None
@@ -428,10 +451,14 @@ def watch() -> None:
     _watching = True
     sys.addaudithook(_audit)
     gc.callbacks.append(_note_collection)
+    if hasattr(os, "register_at_fork"):  # an activity may fork during a step
+        os.register_at_fork(after_in_child=resume_collector)
     warn = warnings._warn_unawaited_coroutine  # type: ignore[attr-defined]
 
     def unawaited(coroutine: Any) -> None:
-        if (loop := current_unless_collecting()) is None:
+        if _collector == threading.get_ident() and (loop := _stepping) and is_of_a_run(coroutine):
+            loop.to_await.collected.append(coroutine)
+        elif (loop := current_unless_collecting()) is None:
             warn(coroutine)
         elif not loop.dropped:
             code = coroutine.cr_code
@@ -463,10 +490,6 @@ def _make_audited(module: types.ModuleType, name: str, event: str) -> None:
 def _note_collection(phase: str, info: object) -> None:
     global _collector
     _collector = threading.get_ident() if phase == "start" else 0
-    if _collector and _stepping:
-        young = young_coroutines()  # one may be half made, so only the end of the step looks at them
-        if loop := _stepping:
-            loop.to_await.aged.extend(young)
 
 
 def _audit(event: str, args: tuple[Any, ...]) -> None:

@@ -1,5 +1,6 @@
 """Converts the models of Pydantic, without importing it."""
 
+import contextlib
 import functools
 import sys
 from collections.abc import Iterator, Mapping
@@ -9,7 +10,9 @@ from ._fields import RESULT, Reading, Unfit, changes, varies
 from ._shapes import Shape, finite, to_json, wrong
 
 # The keys in a schema of Pydantic with which a value may not come back as it was written.
+_HOOKS: tuple[str, ...]
 _HOOKS = ("function", "post_init", "custom_init", "serialization_exclude", "serialization_exclude_if")
+_HOOKS += ("to_upper", "to_lower", "strip_whitespace", "str_to_upper", "str_to_lower", "str_strip_whitespace")
 
 
 class ModelShape(Shape):
@@ -32,7 +35,8 @@ class ModelShape(Shape):
 
     @functools.cached_property
     def _has_code(self) -> bool:
-        return any(schema.get(key) for schema in self._schemas for key in _HOOKS) or self._renames
+        parts = self._schemas + [schema["config"] for schema in self._schemas if schema.get("config")]
+        return any(part.get(key) for part in parts for key in _HOOKS) or self._renames
 
     @functools.cached_property
     def _has_factories(self) -> bool:
@@ -159,6 +163,9 @@ def _has_same_types(data: Any, written: Any) -> bool:
         return all(_has_same_types(data[key], written[key]) for key in data.keys() & written.keys())
     if isinstance(data, list) and isinstance(written, list):
         return all(map(_has_same_types, data, written))
+    if type(data) in (int, float) and isinstance(written, str):  # a Decimal is read from a number, too
+        with contextlib.suppress(ValueError):
+            return float(written) == float(str(data))
     return type(data) is type(written) or {type(data), type(written)} == {int, float}
 
 
@@ -172,8 +179,11 @@ def _difference(one: Any, other: Any) -> str | None:
     elif isinstance(one, list | tuple) and isinstance(other, list | tuple) and len(one) == len(other):
         pairs = list(zip(range(len(one)), one, other, strict=True))
     else:  # a field of the type Any comes back as plain JSON
-        plain = sys.modules["pydantic_core"].to_jsonable_python
-        return None if one == other or plain(one, fallback=repr) == other else ""
+        if one == other:
+            return None
+        plain = sys.modules["pydantic_core"].to_jsonable_python(one, fallback=repr)
+        _leave_out_unset(plain, other)
+        return None if plain == other else ""
     for name, a, b in pairs:
         if (inner := _difference(a, b)) is not None:
             return f"{name}.{inner}".rstrip(".")

@@ -32,7 +32,6 @@ class Block:
     id: int
     outer: "Block | None" = None
     section: int = 0  # the critical section that it is in
-    step: int = 0  # in which it was entered
     canceled: bool = False  # by its own code
 
     def is_in(self, other: "Block") -> bool:
@@ -129,8 +128,8 @@ class Run(Loop):
         self.info = fact.get("info", self.info)  # it changes where a fork begins
         idle: Header = {"op": "idle", "to": self.number}
         result = b""
-        self.to_await.next_step()
         with running(self):
+            self.to_await.next_step(runs_handler=fact["op"] in ("handle", "item"))
             try:
                 try:
                     if begin:
@@ -190,17 +189,15 @@ class Run(Loop):
         # A block ends after the steps of the tasks that its code has just created.
         ending, self._ending = self._ending, []
         self._closing = [task for task in self._closing if not task.done()]
-        completes = False
         for block, header, body in ending:
             if any(_block_of(task).is_in(block) for task in self._closing):
                 self._ending.append((block, header, body))
                 continue
             if "err" not in header:
                 self._find_forgotten(block)
-                completes = completes or block.id == 0
             self._ended = self._ended or block.id == 0
             self._out.append(pack({"to": self.number, "in": block.id, **header}, body))
-        self.to_await.check(completes)
+        self.to_await.check()
         for id, (condition, context) in list(self.conditions.items()):
             if self.holds(condition, context):
                 context.run(self.meet, id)
@@ -302,7 +299,6 @@ class Run(Loop):
 
         async def body() -> None:
             BLOCK.set(block)
-            block.step = self.to_await.step
             try:
                 value = await function()
             except BaseException as e:
@@ -332,7 +328,7 @@ class Run(Loop):
             except (Unfit, TypeError) as e:
                 self.blame(e)
         if "err" in header:
-            self.to_await.excuse(since=block.step)
+            self.to_await.excuse()
         self._ending.append((block, header, body))
 
     def handle(self, function: Callable[[], bytes], reading_only: bool) -> bytes:
