@@ -47,8 +47,11 @@ func (p *tcpPeer) request(ctx context.Context, method Method, class Class, body 
 		return
 	}
 	number, ok := s.calls.add(ctx, p.id, done)
-	if !ok {
-		done(nil, fmt.Errorf("%w: connection to %s lost", ErrUnreachable, p.id))
+	if !ok { // the session has ended already
+		p.mu.Lock()
+		err = p.last
+		p.mu.Unlock()
+		done(nil, fmt.Errorf("%w: %s: %w", ErrUnreachable, p.id, err))
 		return
 	}
 	if !s.out.put(&message{kind: frameRequest, class: class, number: number, method: method, body: body, ctx: ctx}) {
