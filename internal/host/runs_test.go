@@ -70,6 +70,9 @@ type driver func(ctx context.Context, c *client.Client) string
 
 var generatedID = regexp.MustCompile(`[0-9a-f-]{32,36}|[0-9A-Za-z]{20,}`)
 
+// fraction is that of a timer's time. It depends on how the leader has grouped earlier turns.
+var fraction = regexp.MustCompile(`\.\d+Z`)
+
 // story runs "main" to its end, and returns all that must be the same in each language.
 func story(t *testing.T, code func(*testing.T) func(*reprise.Orchestration, json.RawMessage) (json.RawMessage, error), drive driver) string {
 	var text strings.Builder
@@ -89,7 +92,7 @@ func story(t *testing.T, code func(*testing.T) func(*reprise.Orchestration, json
 		}
 		fmt.Fprintf(&text, "status: %v %s; to check: %s\n", status.Status, status.CustomStatus, history.DescribeSteps(status.ToCheck))
 	})
-	return generatedID.ReplaceAllStringFunc(text.String(), func(id string) string {
+	return generatedID.ReplaceAllStringFunc(fraction.ReplaceAllString(text.String(), "Z"), func(id string) string {
 		if strings.ContainsAny(id, "0123456789") {
 			return "ID"
 		}
