@@ -43,6 +43,8 @@ func (r *run) blockOf(id int) *block {
 }
 
 // runBlock is the Go function of a block. It returns when the guest's function has.
+//
+//reprisevet:ignore it waits through the engine, as package reprise does
 func (r *run) runBlock(b *block, o *reprise.Orchestration, begin fact) error {
 	if b.o, b.branch = o, r.engine.Branch(); b.scope == nil {
 		b.scope = b

@@ -45,6 +45,8 @@ type fact struct {
 }
 
 // orchestrator returns the Go function that stands for an orchestrator of the guest.
+//
+//reprisevet:ignore the guest is the code, and the engine stands still while the host talks to it
 func (g *guest) orchestrator(name, version string) func(*reprise.Orchestration, json.RawMessage) (json.RawMessage, error) {
 	return func(o *reprise.Orchestration, input json.RawMessage) (json.RawMessage, error) {
 		t, hosted := g.open(0), internalapi.Host(o)

@@ -55,6 +55,8 @@ type step struct {
 
 // advance gives the guest a fact, and carries out its commands in their order. It returns the wait that stays with the
 // strand, if any, and the guest's answer to the fact.
+//
+//reprisevet:ignore the guest is the code, and the engine stands still while the host talks to it
 func (r *run) advance(at strand, f fact) (next *wait, idle frame) {
 	s := &step{run: r, strand: at, facts: []fact{f}}
 	done := f.Op == "handle" // the panic of a handler fails only its update
@@ -141,6 +143,8 @@ func (r *run) help(b *block, w *wait) {
 
 // waitFor returns the fact that ends a wait. There is none after a bug. The guest would go on from commands that were
 // dropped, and a second panic would interrupt the undo of a saga.
+//
+//reprisevet:ignore it waits through the engine, as package reprise does
 func (r *run) waitFor(w *wait) (_ fact, ok bool) {
 	r.moveTo(w.source)
 	value, err := w.do(w.block.o)
