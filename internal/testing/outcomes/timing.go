@@ -41,7 +41,11 @@ func (j judge) sleepAfterLocal(r run, s Step, saw *sight) {
 	if s.Do != Sleep || saw.open() || saw.is(failed) || i < 1 || !r.job.Steps[i-1].has(Local) {
 		return
 	}
-	all := j.requestsOf(r, r.job.Steps[i-1])
+	before := r.job.Steps[i-1]
+	if got := r.seen[before.Path]; before.has(attemptLimits...) && (got == nil || got.open() || got.is(failed)) {
+		return // the code may have gone on after a timeout, before any request has reached the service
+	}
+	all := j.requestsOf(r, before)
 	endedBefore := func(q request) bool { return saw.To.Sub(q.to)+clockLag >= lag/2 }
 	if len(all) > 0 && !slices.ContainsFunc(all, endedBefore) {
 		j.complain(timerKeepsTime, "%s of %s ended %v after the local activity before it", s.Path, r.ID, saw.To.Sub(all[0].to))
