@@ -60,7 +60,7 @@ type Config struct {
 	// Advertise is the host at which others reach all listeners: a name or an IP address. If it is empty,
 	// each listener advertises its own address, and one on [::] or 0.0.0.0 an address of this machine.
 	Advertise string
-	// These replace it for one listener: "host", "host:port" or ":port". See docs/reference/networking.md.
+	// These replace it for one listener: "host", "host:port" or ":port". See docs/deploy/proxies.md.
 	AdvertiseAPIAddr, AdvertisePeerAddr, AdvertiseGossipAddr, AdvertiseHTTPAddr string
 	// Pprof also serves Go's profiles there, under /debug/pprof.
 	Pprof bool

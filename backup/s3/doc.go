@@ -11,5 +11,6 @@
 //	AWS_S3_ADDRESSING_STYLE                     "virtual" puts the bucket into the host name
 //	AWS_REGION                                  if the storage does not say it
 //
-// docs/reference/backups.md has all of them.
+// AWS_ENDPOINT_URL_S3, AWS_PROFILE and Amazon's variables for roles work as in Amazon's tools. With
+// AWS_EC2_METADATA_DISABLED=true, it does not ask the metadata service for the role of the machine.
 package s3

@@ -34,7 +34,7 @@ func TestChartRenders(t *testing.T) {
 	})
 	t.Run("documented values", func(t *testing.T) {
 		var flags []string
-		pages := read(t, checkout+"/docs/deploy/kubernetes.md") + read(t, checkout+"/docs/reference/kubernetes-policies.md")
+		pages := read(t, checkout+"/docs/deploy/kubernetes.md") + read(t, checkout+"/docs/reference/helm-chart.md")
 		for _, block := range strings.Split(pages, "```yaml\n")[1:] {
 			block, _, _ = strings.Cut(block, "```")
 			flags = append(flags, "-f", tempFile(t, strings.ReplaceAll(block, "…", strings.Repeat("q", 58))))

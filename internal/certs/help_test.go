@@ -18,11 +18,7 @@ func TestHelpPage(t *testing.T) {
 	if v := string(version); err != nil || !strings.HasPrefix(v, "OpenSSL ") || strings.HasPrefix(v, "OpenSSL 1.") {
 		t.Skipf("needs OpenSSL 3 or later; found %q (error: %v)", v, err)
 	}
-	help, err := os.ReadFile(filepath.Join("../..", certs.HelpPage))
-	if err != nil || !strings.Contains(string(help), "(../reference/access.md#use-your-own-ca)") {
-		t.Fatalf("%s does not lead to the commands (error: %v)", certs.HelpPage, err)
-	}
-	page, err := os.ReadFile("../../docs/reference/access.md")
+	page, err := os.ReadFile(filepath.Join("../..", certs.HelpPage))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-# docs/deploy/kubernetes.md and docs/reference/kubernetes-policies.md show how to use these values.
+# docs/deploy/kubernetes.md and docs/reference/helm-chart.md show how to use these values.
 # All Secrets are in the namespace of the release.
 
 # The image of Reprise, with its tag. No registry has it, so push it to yours: docs/start/install.md.

@@ -24,7 +24,7 @@ var containerDevices = []string{"docker", "br-", "veth", "virbr", "podman", "cni
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
 // ChooseIP returns the address that a node advertises if it listens on all addresses. near are addresses of
-// nodes of its cluster. docs/reference/networking.md has the rules.
+// nodes of its cluster. It fails if the preferences below leave several devices.
 func ChooseIP(all []HostIP, near []netip.Addr, onlyIPv4 bool) (netip.Addr, error) {
 	isNear := func(h HostIP) bool { return slices.ContainsFunc(near, h.Prefix.Contains) }
 	left := slices.DeleteFunc(slices.Clone(all), func(h HostIP) bool {
