@@ -56,8 +56,8 @@ func AsNew(id history.InstanceID) RestartOption {
 // All steps run again, with new idempotency keys. If one may have acted, also in a child, or if the instance has not
 // ended, the error is [ErrRefused] without [AllowRepeats]. [Client.Preview] shows the plan.
 //
-// The new instance replaces the old one, whose result is deleted. So is its history, unless it has
-// steps to check. [AsNew] keeps the old one. The new instance gets none of its messages: send them again,
+// The new instance replaces the old one, which stays readable as an earlier execution; see [Client.StatusOf].
+// [AsNew] leaves the old one as it is. The new instance gets none of its messages: send them again,
 // with their old message IDs or new ones.
 // The error is [ErrRefused] if the instance has not ended and would be replaced, [ErrExists] if
 // the ID of AsNew is in use, and [ErrNotFound] if there is no such instance.
