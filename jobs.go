@@ -11,11 +11,12 @@ import (
 // Job returns the orchestrator that calls the activity once, and returns its result. With it, a client, a schedule or
 // the outbox starts an activity by itself:
 //
-//	receipt, err := c.Execute(ctx, SendMail.Job(), mail)
+//	receipt, err := client.Execute(ctx, c, SendMail.Job(), mail)
 //
 // Its name is "activity:" and that of the activity. [Bind] binds it together with the activity, unless that name would be
 // too long. It calls the activity with the options of the declaration that was bound, and the defaults of that registry.
-// If you bind a function to it yourself, yours runs instead.
+// If you bind a function to it yourself, yours runs instead. Open jobs then replay with it, so it must begin with the call
+// of the activity.
 func (a Activity[In, Out]) Job() Orchestrator[In, Out] {
 	return Orchestrator[In, Out]{orchestrator{name: builtin.JobOf(a.plain.name), declares: a.plain.jobs}}
 }

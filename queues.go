@@ -33,7 +33,7 @@ var (
 // Each start tells the cluster the limits, and the newest start wins, except during a canary. Limits that operators have
 // set win over these.
 //
-// docs/reference/queues.md has the exact rules.
+// See docs/develop/queues.md.
 type Queue struct {
 	name   string
 	limits history.QueueLimits
@@ -90,7 +90,8 @@ func RefuseWhenFull() QueueOption {
 
 // CancelOldest makes a start cancel the oldest run of its key, if the key has no free place. The new run begins when
 // the old one has ended. A retry, a rewind or a fork cancels nothing, and does not run if newer starts have filled the
-// key. It needs [PerKey].
+// key. The queue remembers those starts for at least 30 days. If a key has more runs than places, one start cancels up to
+// 64 of them, including waiting ones. It needs [PerKey].
 func CancelOldest() QueueOption {
 	return func(q *Queue) { q.setWhenFull(history.FullCancelsOldest) }
 }

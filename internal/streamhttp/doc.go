@@ -1,3 +1,3 @@
 // Package streamhttp sends a stream of an instance as server-sent events. Package sse, the HTTP API and the console
-// all use it, and differ only in where the items come from. docs/reference/streams.md describes the events.
+// all use it, and differ only in where the items come from. docs/develop/streams.md describes the events.
 package streamhttp
