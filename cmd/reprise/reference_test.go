@@ -51,7 +51,7 @@ data-dir: /var/lib/reprise
 join: ["127.0.0.1:4013", "127.0.0.1:4023"]
 ´´´
 
-See how to write [durations, sizes and lists](flag-values.md) and [files and paths](files.md), and how an [embedded node](../develop/embedding.md) gets its settings.
+See how to write [durations, sizes, lists and paths](formats.md), and how an [embedded node](../develop/embedding.md) gets its settings.
 
 | Flag | Variable | YAML key | Default | Meaning |
 |---|---|---|---|---|
@@ -71,7 +71,7 @@ func settingsPage(flags *pflag.FlagSet) string {
 
 const commandsIntro = `# Commands
 
-This page has the text of ´reprise help COMMAND´ for each command. The [client flags](#client-flags), [filters](#filters) and [exit codes](#exit-codes) are listed once. See also how to write [values of flags](flag-values.md) and [files and paths](files.md).
+This page has the text of ´reprise help COMMAND´ for each command. The [client flags](#client-flags), [filters](#filters) and [exit codes](#exit-codes) are listed once. See also how to write [values, files and paths](formats.md).
 `
 
 // commonFlags are flags that many commands have.

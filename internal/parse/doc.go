@@ -4,5 +4,5 @@
 // Space around a value does not count. A value with two plausible meanings is refused. An error begins with
 // the quoted value and says what to write instead; the caller adds the place.
 //
-// The package has no clock and does not know the zone of the machine. docs/reference/flag-values.md lists the forms.
+// The package has no clock and does not know the zone of the machine. docs/reference/formats.md lists the forms.
 package parse
