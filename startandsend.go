@@ -50,7 +50,7 @@ func (d orchestrator) startAndSend(o *Orchestration, in any, e event, data any, 
 }
 
 // ReplaceCompleted lets [StartAndSend] replace an instance that has completed, or completes before the event reaches it.
-// The old result, history and untaken events are deleted. Other starts refuse this option.
+// The old result and history are deleted, and unread events become dropped ones. Other starts refuse this option.
 //
 // A failed, canceled or terminated instance is never replaced. A failed run lists the event as untaken, and its
 // rewind delivers it. The others drop it, and "reprise unhandled" has its data.

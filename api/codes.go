@@ -6,7 +6,7 @@ import "slices"
 // A word never changes, and a node of a later release may send one that is not listed here.
 type Code string
 
-// The codes. docs/reference/errors.md says what each one means.
+// The codes. docs/reference/error-codes.md says what each one means.
 const (
 	CodeAlreadyRan        Code = "already-ran"
 	CodeCanceled          Code = "canceled"

@@ -34,7 +34,7 @@ func StartOnce(id history.InstanceID) StartOption {
 // ReplaceExisting makes a start replace the instance that has the ID, if that has one of the
 // statuses. That also holds after retention has deleted it. A live instance is terminated first.
 //
-// The old result or failure, the history and the untaken events are deleted. All activities run
+// The old result or failure and the history are deleted, and unread events become dropped ones. All activities run
 // again, with new idempotency keys.
 //
 // If you use an order number as the idempotency key instead, a refunded order needs a new one. Handles of the old

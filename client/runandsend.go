@@ -25,7 +25,7 @@ import (
 // To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. That run also
 // gets the event if the open one completes without taking it. So the handle's result does not say that the code
 // has taken the event; use [RunAndUpdate] for that.
-// To replace a run with another status deletes its failure, and the events that it has accepted and not handled.
+// To replace a run with another status deletes its failure, and drops the events that it has accepted and not handled.
 // Rewind a failed run instead.
 //
 // If the instance has ended and is not replaced, the error is both [ErrExists] and [ErrEnded]. Other errors: those of

@@ -17,7 +17,7 @@ import (
 )
 
 func TestManualListsTheCodes(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/errors.md")
+	page, err := os.ReadFile("../../docs/reference/error-codes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
