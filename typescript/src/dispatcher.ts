@@ -1,6 +1,7 @@
 // Hands the frames of a serving host to runs, attempts and operations.
 import { Attempt } from "./attempt.ts";
 import { unfitOrBug } from "./errors.ts";
+import { watchMistakes } from "./exceptions.ts";
 import { Execution, type RunInfo } from "./execution.ts";
 import { encodeFrame, type Frame, parseBody } from "./frames.ts";
 import { installGuards } from "./guards.ts";
@@ -51,10 +52,14 @@ export class Dispatcher {
       case "place":
         return this.#answer(to, () => this.#place(frame));
       default:
-        this.#stepping = this.#runs.get(to);
-        if (this.#stepping) this.#stepping.begin(frame);
-        else this.#attempts.get(to)?.receive(frame);
+        return this.#runs.has(to) ? this.#step(to, frame) : this.#attempts.get(to)?.receive(frame);
     }
+  }
+
+  #step(to: number, fact: Frame, start?: () => void): void {
+    watchMistakes(true);
+    this.#stepping = this.#runs.get(to);
+    this.#stepping?.begin(fact, start);
   }
 
   #settle(): void {
@@ -66,6 +71,7 @@ export class Dispatcher {
   }
 
   #flush(): void {
+    watchMistakes(false);
     this.#host.write(Buffer.concat(this.#settled.flatMap((execution) => execution.finish())));
     this.#settled = [];
   }
@@ -75,8 +81,7 @@ export class Dispatcher {
     const { descriptor, fn, at } = bound(this.#bindings.orchestrators, keyOf(name, version));
     const execution = new Execution(to, info as RunInfo, (frame) => this.#host.write(frame));
     this.#runs.set(to, execution);
-    this.#stepping = execution;
-    execution.begin(fact, () => {
+    this.#step(to, fact, () => {
       execution.beginsAt(at);
       let input: unknown;
       try {

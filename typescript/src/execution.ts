@@ -124,6 +124,8 @@ export class Execution {
   settle(): void {
     const forgotten = this.promises.endStep();
     if (forgotten !== undefined) this.demand(forgotten, notAwaited);
+    const dangling = this.#waits.dangling(this.promises);
+    if (dangling !== undefined) this.demand(dangling, notAwaited);
     const loser = this.#waits.loser(this.promises);
     if (loser) this.demand(loser.at, "this wait has lost a race of promises, and would swallow the next message; use o.race or o.within");
     try {
@@ -333,6 +335,11 @@ export class Execution {
 
   parkIfBug(error: unknown): void {
     if (!isDeliberate(error)) this.#report(bugOf(error));
+  }
+
+  /** The code has thrown a mistake in this step. That parks the run even if the code catches it, except in a query or a check. */
+  mistook(bug: Failure): void {
+    if (this.stepping && !this.#readOnly) this.#bug ??= bug;
   }
 
   /** Between two steps, the next fact may be days away, so the host hears of a bug at once. */

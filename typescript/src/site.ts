@@ -100,9 +100,18 @@ export function checkSitesAreKnown(): void {
 
 /** Returns the user's innermost line in the text of a stack. */
 export function lineIn(stack = ""): string | undefined {
-  const frames = stack.matchAll(/^\s+at (?:.*? \(|async )?([^()\n]+):(\d+):\d+\)?$/gm);
-  const [, file, line] = frames.find(([, file = "", line]) => ownerOf(pathOf(file), Number(line)) === "user") ?? [];
-  return file && line && `${pathOf(file)}:${line}`;
+  return sitesIn(stack).find(({ owner }) => owner === "user")?.at;
+}
+
+/** Returns the line that has made an error, if that is the user's. A built-in function has no lines. */
+export function ownLineIn(stack: string): string | undefined {
+  const [top] = sitesIn(stack);
+  return top?.owner === "user" ? top.at : undefined;
+}
+
+function sitesIn(stack: string): IteratorObject<Site> {
+  return stack.matchAll(/^\s+at (?:.*? \(|async )?([^()\n]+):(\d+):\d+\)?$/gm)
+    .map(([, file = "", line = ""]) => ({ at: `${pathOf(file)}:${line}`, owner: ownerOf(pathOf(file), Number(line)) }));
 }
 
 export function pathOf(file: string): string {

@@ -25,14 +25,14 @@ export class Waits {
   readonly passive = new Map<number, "message" | "timer">();
   /** Those of them that were canceled for a withdrawn wait. */
   readonly canceled = new Set<number>();
-  /** The waits for a message that have begun in this step. */
+  /** The waits that have begun in this step. */
   #fresh: Waiting[] = [];
   /** For a detached wait for a message: the hand-made promises through which its result may reach the code. */
   readonly #outlets = new Map<Waiting, Node[]>();
 
   add(wait: Waiting): void {
     this.open.set(wait.id, wait);
-    if (wait.of.some((id) => this.passive.get(id) === "message")) this.#fresh.push(wait);
+    this.#fresh.push(wait);
   }
 
   delete(wait: Waiting): void {
@@ -57,9 +57,20 @@ export class Waits {
     return promisedBy.entries().find(([node, library]) => busy.has(library) && node.pending && fateOf(node).is === "wanted" && !mayResolve(node))?.[1];
   }
 
+  /** Returns the line of a chain of `then` that alone gets the result of a new wait, and has no promise to pass it to. */
+  dangling({ chains, deferred }: Promises): string | undefined {
+    for (const wait of chains.size > 0 && deferred.size === 0 ? this.#fresh : []) {
+      const { is, reached } = fateOf(wait.node);
+      const end = is === "detached" && !wait.background ? reached.values().find((node) => chains.has(node)) : undefined;
+      if (end) return chains.get(end)?.at;
+    }
+    return undefined;
+  }
+
   /** Returns a wait for a message that has lost a hand-made race: all promises that could pass its result on have settled. */
   loser({ deferred }: Promises): Waiting | undefined {
     for (const wait of deferred.size > 0 ? this.#fresh : []) {
+      if (!wait.of.some((id) => this.passive.get(id) === "message")) continue;
       const { is, reached } = fateOf(wait.node);
       if (is !== "detached") continue;
       const awaited = deferred.values().filter((node) => fateOf(node).is === "wanted").toArray();

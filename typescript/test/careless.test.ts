@@ -107,6 +107,60 @@ parks("a forgotten chain", /still waits/, [], (o) => {
   query().then(() => Charge.call(o, order)); // here: a forgotten chain
 });
 
+parks("a chain that ends a call", /nothing awaits this call/, [], async (o) => {
+  Charge.call(o, order).then(() => o.log.info("paid")); // here: a chain that ends a call
+  await Refund.call(o, order);
+});
+
+parks("a chain that ends a helper", /nothing awaits this call/, [], async (o) => {
+  const pay = async () => await Charge.call(o, order);
+  pay().catch(() => o.log.info("not paid")); // here: a chain that ends a helper
+  await Refund.call(o, order);
+});
+
+const missing = undefined as unknown as typeof order;
+
+parks("a mistake before a catch", /TypeError: Cannot read/, ["charge"], async (o) => {
+  try {
+    await Charge.call(o, order);
+    return missing.cents; // here: a mistake before a catch
+  } catch {
+    return await Refund.call(o, order);
+  }
+});
+
+parks("a mistake before a finally", /TypeError: Cannot convert/, ["charge"], async (o) => {
+  const ship = async () => {
+    await o.sleep("1h");
+    return Object.keys(missing); // here: a mistake before a finally
+  };
+  try {
+    await Charge.call(o, order);
+    return await ship();
+  } finally {
+    await Refund.call(o, order);
+  }
+});
+
+test("the code may catch the errors with which built-in functions and libraries refuse its data", async () => {
+  const probe = library("probe", "() => { try { null.x; } catch { return Promise.resolve(); } }");
+  const refusals = [(): unknown => JSON.parse("{"), () => new URL("x"), () => new Date("x").toISOString(), () => z.number().parse("x")];
+  const caught = await run(async (o) => {
+    await probe();
+    const names = [];
+    for (const refuse of refusals) {
+      try {
+        refuse();
+      } catch (error) {
+        await Charge.call(o, order);
+        names.push((error as Error).name);
+      }
+    }
+    return names;
+  });
+  assert.deepEqual(caught, ["SyntaxError", "TypeError", "RangeError", "ZodError"]);
+});
+
 parks("a branch that nothing awaits", /nothing has awaited this/, [], async (o) => {
   o.go(() => Decline.call(o)); // here: a branch that nothing awaits
   await o.sleep("1h");
@@ -128,9 +182,11 @@ parks("a step without o", /first argument must be the orchestration/, [], async 
   await Decline.call(order as never); // here: a step without o
 });
 
-parks("a forgotten chain that fails", /nothing has awaited it/, [], async (o) => {
-  Decline.call(o).then(() => undefined); // here: a forgotten chain that fails
-  await o.sleep("1h");
+parks("a chain that drops a failure", /nothing has awaited it/, [], async (o) => {
+  await new Promise((resolve) => {
+    Decline.call(o).then(resolve); // here: a chain that drops a failure
+    o.sleep("1h").then(resolve);
+  });
   await Charge.call(o, order);
 });
 
