@@ -102,9 +102,9 @@ type Undo[In, Out any] struct {
 // the input with which the step ran, even if a later release computes another. If both are activities, undo finds
 // the idempotency key of the step in [AttemptInfo].StepKey.
 //
-// undo must accept that there may be nothing to undo. A step that failed with an ordinary
-// error is not undone. A step with an unknown outcome is: it timed out, was canceled or
-// terminated, panicked, or its error is also [ErrOutcomeUnknown] because of an earlier
+// undo must accept that there may be nothing to undo. A step that failed with one of your
+// error codes is not undone. A step with an unknown outcome is: it timed out, was canceled or
+// terminated, failed without a code, or its error is also [ErrOutcomeUnknown] because of an earlier
 // attempt. So is a step whose output cannot be encoded or decoded. An operation of an entity
 // that fails has no effect, so it is not undone. Nor is a step that never began; see [ErrNotBegun].
 //

@@ -51,7 +51,7 @@ JSON array over several lines, whose items are the inputs.
 
 With --raise, send an event to the open run with the --id, or else start a run whose first
 turn sees it. That is one atomic call. Add --replace Completed to start the next run after
-the end. To replace other runs deletes their failure, and the events that they have accepted
+the end. To replace other runs deletes their failure, and drops the events that they have accepted
 and not handled. Rewind a failed run instead.
 
 With --queue, the instance is pending until it has a place in that queue. The start is refused
