@@ -71,7 +71,8 @@ export class Saga {
   }
 
   #begin<O extends MaybeSchema>(step: Action<MaybeSchema, O>, undo: Action<MaybeSchema, MaybeSchema>, input: unknown, at: string): Future<Received<O>> {
-    this.#o.execution.orPark(at, () => undo.input.encode(input)); // later, it would be too late to refuse the step
+    // Later, it would be too late to refuse the step. If the input fits neither, the message names the step.
+    this.#o.execution.orPark(at, () => [step, undo].forEach((action) => action.input.encode(input)));
     return step.begin(this.#o, at, input, undefined, { saga: this.#id, undo: undo.target });
   }
 }
