@@ -133,8 +133,41 @@ func (o *Orchestration) readInput(what string, p history.Payload, into any, chec
 }
 
 func (f *future) readResult(into any) (err error) {
-	f.excused, err = f.o.readStored("output of "+f.what, f.result, into, nil, !f.excused && f.o.h.Rules().NeedsWholeValues())
+	what := "output of " + f.what
+	f.excused, err = f.o.readStored(what, f.result, into, nil, !f.excused && f.o.h.Rules().NeedsWholeValues())
+	if f.hasOwnResult() && !f.excused {
+		f.o.parkAt(what, renaming(f.o.codec, what, f.result, into))
+	}
 	return err
+}
+
+// hasOwnResult reports whether the result must be free of a [renaming]. A run may have used one before that was checked.
+func (f *future) hasOwnResult() bool {
+	f.own = f.own && (f.o.h.Rules().HasWholeValues() || f.o.h.Rules().NeedsWholeValues())
+	return f.own
+}
+
+// renaming returns a *[PayloadError] if a result that [fit] accepts has an unknown field, and lacks an optional one. That
+// is harmless from another service. But this program writes no such result, so another release of it had other fields.
+func renaming(c Codec, what string, p history.Payload, into any) error {
+	switch into.(type) {
+	case *None, *Raw, *Outcome:
+		return nil
+	}
+	v := reflect.ValueOf(into).Elem()
+	switch plan := fields.PlanOf(v.Type()); {
+	case len(p) == 0 || !fields.In(v.Type()):
+	case !isCustom(c):
+		if unknown, missing := plan.Renaming(plainOf(c, p)); unknown != "" {
+			return decodeError(what, into, unknownField(unknown, missing))
+		}
+	case plan.MayLackOptional(v):
+		renamed, err := fieldCheckOf(c, v.Type(), what).lossInTrip(p, v.Interface(), fields.NonEmpty)
+		if renamed || plan.Omits(v) || !dropsField(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 // blameType marks why work waits with [reason.Misfit], unless there is a better reason, or the codec may be at fault.

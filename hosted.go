@@ -40,6 +40,8 @@ func (hosted) Adopt(orchestration, awaitable any) {
 	}
 }
 
+func (h hosted) HasOwnResult(awaitable any) bool { return awaitable.(Awaitable).of(h.o).hasOwnResult() }
+
 func (hosted) EarlyEnd(orchestration any) func(error) {
 	o := orchestration.(*Orchestration)
 	s := o.branch().scope

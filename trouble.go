@@ -98,6 +98,7 @@ func (a *attempts) takeResult(p *engine.Promise) {
 		})
 	}
 	if !refused {
+		a.future.own = !p.FromOutside && a.isBoundHere()
 		a.succeed(p.Result)
 		return
 	}
@@ -113,6 +114,20 @@ func (a *attempts) takeResult(p *engine.Promise) {
 	})
 	a.report(a.count, history.UntilRepair)
 	a.keepInDoubt()
+}
+
+// isBoundHere reports whether the program binds what it calls.
+func (a *attempts) isBoundHere() (bound bool) {
+	switch r := a.o.registry; a.about.Kind {
+	case history.WaitsForActivity:
+		_, bound = r.Activity(a.about.Name)
+	case history.WaitsForChild:
+		bound = r.Runs(a.about.Name)
+	case history.WaitsForEntity:
+		name, _ := a.about.Entity.Entity()
+		_, bound = r.Entity(name)
+	}
+	return bound && !isOurs(a.about.Name)
 }
 
 // awaitRepair lets the call wait for an outcome by hand. repaired is called instead after a new release or a retry.

@@ -43,6 +43,14 @@ func (p *Plan) MissingBeside(data []byte, unknown string) string {
 	return s.answer
 }
 
+// Renaming returns the first field that the type lacks and whose value is not empty, in an object that lacks the type's
+// field missing. Unlike in [Findings], that may be an optional one.
+func (p *Plan) Renaming(data []byte) (unknown, missing string) {
+	s := scanner{rest: data, ofOptional: true}
+	s.value(p, nil)
+	return s.Unknown, s.Missing
+}
+
 // MissingInEmpty returns a field of the type that is not optional, if the JSON is an empty object. Otherwise it returns "".
 func (p *Plan) MissingInEmpty(data []byte) (required string) {
 	s := scanner{rest: data}
@@ -66,6 +74,7 @@ type scanner struct {
 	Findings
 	rest          []byte
 	asked, answer string // of [Plan.MissingBeside]
+	ofOptional    bool   // for [Plan.Renaming]
 }
 
 func (s *scanner) noteGap(format string, args ...any) {
@@ -193,10 +202,12 @@ func (s *scanner) object(p *Plan, ignored []string) {
 		if isListed(ignored, string(name)) { // an earlier form of the struct had it
 			reached, hasValue = true, hasValue || s.peek() != 'n'
 		}
-		if s.MayDrop = true; unknown == "" && s.peek() != 'n' && !ignores(ignored, string(name)) { // null says nothing
+		first, from := s.peek(), s.rest
+		s.value(nil, nil)
+		if s.MayDrop = true; unknown == "" && first != 'n' && !ignores(ignored, string(name)) && // null says nothing
+			(!s.ofOptional || !hasRest(p.t) && !isEmptyJSON(from[:len(from)-len(s.rest)])) {
 			unknown = string(name)
 		}
-		s.value(nil, nil)
 	}
 	if null != "" && !hasValue { // nulls that fit do not excuse one that does not
 		reached = false
@@ -207,6 +218,9 @@ func (s *scanner) object(p *Plan, ignored []string) {
 	required, optional := p.unseen(seen)
 	if asked {
 		s.answer = cmp.Or(s.answer, required, optional)
+	}
+	if s.ofOptional {
+		required = cmp.Or(required, optional)
 	}
 	if unknown != "" && required != "" && s.Unknown == "" {
 		s.Unknown, s.Missing = unknown, required
@@ -234,6 +248,11 @@ func (p *Plan) unseen(seen []bool) (required, optional string) {
 		}
 	}
 	return required, optional
+}
+
+func isEmptyJSON(data []byte) bool {
+	var v any
+	return json.Unmarshal(data, &v) == nil && !NonEmpty.counts(v)
 }
 
 func nameIn(quoted []byte) []byte {

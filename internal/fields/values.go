@@ -75,18 +75,32 @@ func (p *Plan) lostMember(v reflect.Value, texts bool) error {
 // MayLack reports whether a decoded value has a field that is zero and not optional. Only such a one can be missing in
 // its payload. It reports false if a part of the type decodes itself.
 func (p *Plan) MayLack(v reflect.Value) bool {
+	return p.hasZero(v, func(m member) bool { return !m.optional })
+}
+
+// MayLackOptional is [Plan.MayLack] for the fields that are optional.
+func (p *Plan) MayLackOptional(v reflect.Value) bool {
+	return p.hasZero(v, func(m member) bool { return m.optional })
+}
+
+// Omits is [Plan.MayLack] for the fields that an encoding leaves out if they are zero.
+func (p *Plan) Omits(v reflect.Value) bool {
+	return p.hasZero(v, func(m member) bool { return m.omitEmpty || m.omitZero })
+}
+
+func (p *Plan) hasZero(v reflect.Value, counts func(member) bool) bool {
 	switch {
 	case p.has&isOwn != 0 || !In(p.t):
 	case v.Kind() == reflect.Pointer:
-		return !v.IsNil() && p.elem.MayLack(v.Elem())
+		return !v.IsNil() && p.elem.hasZero(v.Elem(), counts)
 	case v.Kind() == reflect.Struct:
 		return slices.ContainsFunc(p.members, func(m member) bool {
 			part, err := v.FieldByIndexErr(m.index)
-			return err == nil && !m.lost && (!m.optional && part.IsZero() || m.plan.MayLack(part))
+			return err == nil && !m.lost && (counts(m) && part.IsZero() || m.plan.hasZero(part, counts))
 		})
 	default:
 		for _, part := range v.Seq2() {
-			if p.elem.MayLack(part) {
+			if p.elem.hasZero(part, counts) {
 				return true
 			}
 		}

@@ -23,6 +23,7 @@ type frame struct {
 	In  int      `json:"in,omitempty"`
 	At  string   `json:"at,omitempty"`
 	Of  []int    `json:"of,omitempty"`
+	Own []int    `json:"own,omitempty"`
 	Now int64    `json:"now,omitempty"`
 	Err *failure `json:"err,omitempty"`
 

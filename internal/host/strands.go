@@ -41,6 +41,7 @@ type wait struct {
 	do     func(o *reprise.Orchestration) (json.RawMessage, error)
 	inner  *block // the block that it opens, if any
 	of     []int  // the futures that it waits for
+	items  []int  // the futures that a map has started
 	bugs   int    // that the run had before
 }
 
@@ -153,7 +154,11 @@ func (r *run) waitFor(w *wait) (_ fact, ok bool) {
 		r.unanswered--
 		return fact{}, false
 	}
-	return fact{frame{Op: "resume", ID: w.id, Err: r.errors.failureOf(err), body: value}, w.source, w.what}, true
+	var own []int
+	if err == nil && w.what != "" { // a race gives no result
+		own = slices.DeleteFunc(slices.Concat(w.of, w.items), func(id int) bool { return !r.hosted.HasOwnResult(r.future(id).Future) })
+	}
+	return fact{frame{Op: "resume", ID: w.id, Own: own, Err: r.errors.failureOf(err), body: value}, w.source, w.what}, true
 }
 
 func (f fact) cancels() bool {

@@ -83,20 +83,22 @@ func (r *run) awaitAll(c frame) *wait {
 }
 
 func (r *run) awaitMap(b *block, c frame) *wait {
-	return &wait{what: "outputs of map", do: func(o *reprise.Orchestration) (json.RawMessage, error) {
+	w := &wait{what: "outputs of map"}
+	w.do = func(o *reprise.Orchestration) (json.RawMessage, error) {
 		var futures []*future
 		values, err := reprise.Map(o, make([]struct{}, c.Count), reprise.Limit(c.Limit), func(*reprise.Orchestration, struct{}) reprise.Future[json.RawMessage] {
 			_, idle := r.advance(strand{b, visitor}, fact{frame: frame{Op: "item", ID: c.ID, Index: len(futures)}, source: sourceOf(c)})
 			r.moveTo(sourceOf(c))
 			f := r.future(idle.ID)
-			futures = append(futures, f)
+			futures, w.items = append(futures, f), append(w.items, idle.ID)
 			return f.Future
 		})
 		if err != nil {
 			return nil, err
 		}
 		return arrayOf(values), takeUpdates(o, futures...)
-	}}
+	}
+	return w
 }
 
 func awaitBatch(c frame) *wait {

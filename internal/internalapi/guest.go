@@ -38,6 +38,8 @@ type Hosted interface {
 	GoBeside(o any, fn func())
 	// Adopt counts the call of a reprise.Future as a step of the running coroutine, although another has started it.
 	Adopt(o, future any)
+	// HasOwnResult reports whether a reprise.Future has a result of the program's own code, which must show no renamed field.
+	HasOwnResult(future any) bool
 	// EarlyEnd is called by the function of a scope or a section. With the result, another coroutine can end the work of that
 	// block while the function still waits, as if it had returned err.
 	EarlyEnd(o any) func(err error)

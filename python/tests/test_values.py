@@ -10,7 +10,7 @@ import pydantic
 import pytest
 
 import reprise
-from reprise._fields import INPUT, MESSAGE, RESULT, Reading, replayed
+from reprise._fields import INPUT, MESSAGE, OWN_RESULT, RESULT, Reading, replayed
 from reprise._values import shape_of
 from reprise.testing import Environment
 
@@ -229,6 +229,38 @@ def test_extra_and_missing_fields_that_fit(hint: Any, stored: str, how: Reading,
 def test_a_stored_value_that_does_not_fit(hint: Any, stored: str, how: Reading, reason: str) -> None:
     with pytest.raises(reprise.Unfit, match=reason):
         shape_of(hint).load(stored.encode(), how)
+
+
+class Note(pydantic.BaseModel):
+    id: int
+    label: str = ""
+
+
+@pytest.mark.parametrize("hint", [Row, Note])
+def test_an_own_result_has_no_unknown_field_beside_an_absent_one(hint: Any) -> None:
+    shape = shape_of(hint)
+    with pytest.raises(reprise.Unfit, match=r"unknown field 'title', and lacks 'label'.*ignore\('title'\)"):
+        shape.load(b'{"id":1,"title":"a"}', OWN_RESULT)
+    shape.load(b'{"id":1,"title":"a"}', RESULT)
+    shape.load(b'{"id":1,"title":""}', OWN_RESULT)
+    shape.load(b'{"id":1,"title":"a","label":""}', OWN_RESULT)
+    shape_of(Cart).load(b'{"order":{"customer":"a","cents":1,"coupon":"x"}}', OWN_RESULT)
+
+
+@pytest.mark.parametrize("way", ["call", "all", "map"])
+def test_a_renamed_optional_field_of_an_own_result_parks(way: str) -> None:
+    before = reprise.Activity[None, Any]("ask").bind(lambda: {"id": 1, "title": "a"})
+    ask = reprise.Activity[None, Row]("ask")
+
+    @reprise.orchestrator("main")
+    async def main(o: reprise.Orchestration) -> None:
+        if way == "call":
+            await ask.call(o)
+        else:
+            await (o.all([ask.start(o)]) if way == "all" else o.map([1], lambda _: ask.start(o), limit=1))
+
+    with Environment([main, before]) as env, pytest.raises(reprise.CallError, match="unknown field 'title'"):
+        env.execute(main)
 
 
 def _loop() -> list[Any]:

@@ -58,7 +58,8 @@ export class Action<I extends MaybeSchema = undefined, O extends MaybeSchema = u
     if (this.target.kind === "activity") execution.messages.set(`activity ${this.name}`, this.output); // for a result from outside
     const section = this.target.kind === "operation" ? execution.current(at).section : undefined;
     const header = { op: "start", target: this.targetWith(options), section, ...more };
-    return new Future(execution, header, at, (raw) => this.output.decode(raw), execution.orPark(at, () => this.input.encode(input)));
+    const decode = (raw: unknown, id: number) => execution.own.has(id) ? this.output.decodeOwn(raw) : this.output.decode(raw);
+    return new Future(execution, header, at, decode, execution.orPark(at, () => this.input.encode(input)));
   }
 
   /** @internal */

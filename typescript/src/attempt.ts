@@ -143,7 +143,7 @@ export class Attempt {
     }
     try {
       // The work is done, so a result that does not fit is stored anyway. Its caller is parked until it can read it.
-      this.#return(undefined, activity.output.schema && activity.output.stringify(output));
+      this.#return(undefined, activity.output.schema && activity.output.trim(activity.output.stringify(output)));
     } catch (error) {
       this.#return(unfitOrBug(error), undefined, "result");
     }

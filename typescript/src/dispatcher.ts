@@ -89,7 +89,7 @@ export class Dispatcher {
       } catch (error) {
         return execution.refuse(error);
       }
-      execution.enter(execution.root, at, () => fn(new Orchestration(execution.root), input), (output) => descriptor.output.encode(output));
+      execution.enter(execution.root, at, () => fn(new Orchestration(execution.root), input), (output) => descriptor.output.trim(descriptor.output.encode(output)));
     });
   }
 

@@ -65,6 +65,8 @@ export class Execution {
   readonly callbacks = new Map<number, Callback>();
   /** The values that the code expects, by kind and name. */
   readonly messages = new Map<string, Codec<MaybeSchema>>();
+  /** The futures of the current fact whose results the program's own code has returned. */
+  own = new Set<number>();
   stepping = false;
   /** The host waits for an idle frame. */
   asked = false;
@@ -385,6 +387,7 @@ export class Execution {
     this.#conditions.delete(id);
     this.callbacks.delete(id);
     this.#lastAt = wait.at;
+    this.own = new Set(header.own);
     ambient.run(wait.block, () => {
       if (header.err || (wait.withdrawn && wait.op === "until")) {
         const error = header.err ? stepError(header.err, this) : new Canceled("the wait was canceled");

@@ -34,6 +34,7 @@ export interface Header {
   to?: number;
   id?: number;
   now?: number;
+  own?: number[];
   err?: Failure;
   kind?: string;
   name?: string;

@@ -82,7 +82,7 @@ export function operate(operation: Operation<Schema, MaybeSchema, MaybeSchema>, 
     return [idle({ err: failureOrBug(error) })];
   }
   try {
-    const result = idle(e.deleted ? { delete: true } : { state: entity.state.embed(e.state) ?? null }, operation.output.encode(output));
+    const result = idle(e.deleted ? { delete: true } : { state: entity.state.embed(e.state) ?? null }, operation.output.trim(operation.output.encode(output)));
     return [...e.outbox.map(([header, body]) => encodeFrame({ ...header, to }, body)), result];
   } catch (error) {
     return [idle({ err: bugOf(error) })];

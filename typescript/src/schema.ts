@@ -77,6 +77,49 @@ export class Codec<S extends MaybeSchema> {
     return value as Received<S>;
   }
 
+  /** Is decode for a result of the program's own code. That sends no unknown field, so another release has had this one. */
+  decodeOwn(raw: unknown): Received<S> {
+    const value = this.decode(raw);
+    for (const { object, key, path, missing } of this.#unknownFields(raw, value)) {
+      if (missing === undefined || isEmpty(object[key])) continue;
+      throw this.#unfit(`it has the unknown field ${path}, and lacks ${missing}; if that is its new name, keep the old one; ` +
+        `if it may be dropped, add this to its object: ${JSON.stringify(key)}: z.unknown().optional()`);
+    }
+    return value;
+  }
+
+  /** Returns the JSON of a result without the fields that the schema does not know. One that does not fit stays whole. */
+  trim(json: string | undefined): string | undefined {
+    if (json === undefined) return json;
+    try {
+      const raw: unknown = JSON.parse(json);
+      const unknown = this.#unknownFields(raw, this.decode(raw));
+      for (const { object, key } of unknown) Reflect.deleteProperty(object, key);
+      return unknown.length > 0 ? JSON.stringify(raw) : json;
+    } catch {
+      return json; // its caller reports the fault
+    }
+  }
+
+  /**
+   * Returns the fields that the schema has neither kept nor looked at. missing is one that it has looked for in the same object,
+   * in vain. Standard Schema does not list the fields of a schema, so this watches a validation.
+   */
+  #unknownFields(raw: unknown, kept: unknown): (Field & { missing: string | undefined })[] {
+    const dropped = droppedFields(raw, kept, "", []);
+    if (!this.schema || dropped.length === 0) return [];
+    const asked = new Map<object, Set<string>>();
+    try {
+      this.#validate(this.schema, watched(raw, asked));
+    } catch {
+      return []; // the schema takes no proxy, as one that calls structuredClone
+    }
+    return dropped.flatMap((field) => {
+      const keys = asked.get(field.object) ?? new Set();
+      return keys.has(field.key) ? [] : { ...field, missing: keys.values().find((key) => !(key in field.object) && key !== "then") };
+    });
+  }
+
   #read(schema: Schema, raw: unknown): unknown {
     let verdict = this.#validate(schema, raw);
     if (verdict.issues && (raw === undefined || raw === null)) { // other languages have only one of the two
@@ -84,8 +127,10 @@ export class Codec<S extends MaybeSchema> {
       if (!other.issues) verdict = other;
     }
     if (verdict.issues) throw this.#unfit(verdict.issues.slice(0, 3).map(describe).join("; "));
-    const lost = lostField(raw, verdict.value, this.#role);
-    if (lost) throw this.#unfit(`the schema lacks the field ${lost.slice(1)}`);
+    // Outside of an input, a dropped field counts only if its object has kept nothing.
+    const lost = droppedFields(raw, verdict.value, "", []).find(({ object, key, keptNothing }) =>
+      object[key] !== null && (keptNothing || (this.#role === "input" && !isEmpty(object[key]))));
+    if (lost) throw this.#unfit(`the schema lacks the field ${lost.path}`);
     return verdict.value;
   }
 
@@ -232,23 +277,40 @@ function faultOf(value: unknown, depth: number): string | undefined {
   return undefined;
 }
 
-/** Returns the path of a field that validation has dropped. Outside of an input, that counts only if its object has kept nothing. */
-function lostField(raw: unknown, kept: unknown, role: Role): string | undefined {
-  if (raw === kept) return undefined;
+interface Field {
+  object: Record<string, unknown>;
+  key: string;
+  path: string;
+  /** Validation has kept no field of the object. */
+  keptNothing: boolean;
+}
+
+/** Adds the fields that validation has dropped to found, and returns that. */
+function droppedFields(raw: unknown, kept: unknown, path: string, found: Field[]): Field[] {
+  if (raw === kept) return found;
   if (Array.isArray(raw) && Array.isArray(kept) && raw.length === kept.length) {
-    for (let i = 0; i < raw.length; i++) {
-      const lost = lostField(raw[i], kept[i], role);
-      if (lost) return `.${i}${lost}`;
-    }
+    raw.forEach((item, i) => droppedFields(item, kept[i], `${path}${i}.`, found));
   } else if (isPlain(raw) && isPlain(kept)) {
+    let keptNothing: boolean | undefined;
     for (const key of Object.keys(raw)) {
-      if (Object.hasOwn(kept, key)) {
-        const lost = lostField(raw[key], kept[key], role);
-        if (lost) return `.${key}${lost}`;
-      } else if (raw[key] !== null && (isEmptyObject(kept) || (role === "input" && !isEmpty(raw[key])))) {
-        return `.${key}`;
-      }
+      if (Object.hasOwn(kept, key)) droppedFields(raw[key], kept[key], `${path}${key}.`, found);
+      else found.push({ object: raw, key, path: path + key, keptNothing: (keptNothing ??= isEmptyObject(kept)) });
     }
   }
-  return undefined;
+  return found;
+}
+
+/** Returns a copy of a JSON value that notes in asked, for each object of the original, which keys somebody looks up. */
+function watched(raw: unknown, asked: Map<object, Set<string>>): unknown {
+  if (Array.isArray(raw)) return raw.map((item) => watched(item, asked));
+  if (!isPlain(raw)) return raw;
+  const keys = new Set<string>();
+  asked.set(raw, keys);
+  const noting = <T>(lookUp: (object: object, key: PropertyKey) => T) => (object: object, key: PropertyKey) => {
+    if (typeof key === "string") keys.add(key);
+    return lookUp(object, key);
+  };
+  return new Proxy(Object.fromEntries(Object.entries(raw).map(([key, item]) => [key, watched(item, asked)])), {
+    get: noting<unknown>(Reflect.get), has: noting(Reflect.has), getOwnPropertyDescriptor: noting(Reflect.getOwnPropertyDescriptor),
+  });
 }

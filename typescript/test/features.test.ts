@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import {
-  Activity, defineError, Entity, ExternalEvent, isOutcomeUnknown, Operation, Orchestrator, Query, NonRetryable, RetryAfter,
+  Activity, defineError, Entity, ExternalEvent, isOutcomeUnknown, Operation, type Orchestration, Orchestrator, Query, NonRetryable, RetryAfter,
   Canceled, Ended, Saga, Stream, Timeout, Update,
 } from "@reprise-run/sdk";
 import { TestNode } from "@reprise-run/sdk/testing";
@@ -353,4 +353,39 @@ test("a start with once is safe to repeat, and a signal ends only the wait", asy
   await client.startAndRaise(Main, "a", Approved, true);
   assert.equal(await run.result(), true);
   assert.equal((await client.status("a")).status, "Completed");
+});
+
+test("a renamed optional field of an own result parks the run", async () => {
+  const answer = { text: "a", refund: "7" };
+  const before = z.object({ text: z.string(), refund: z.string().optional() });
+  const output = z.object({ text: z.string(), refundOrder: z.string().optional() });
+  const Ask = new Activity("ask", { output });
+  const Child = new Orchestrator("child", { output });
+  const Model = new Entity("model", { state: z.number(), initial: 0 });
+  const Get = new Operation(Model, "get", { output });
+  const ways: ((o: Orchestration) => Promise<unknown>)[] = [
+    (o) => Ask.call(o),
+    (o) => Child.call(o),
+    (o) => Get.on(Model.key("a")).call(o),
+    async (o) => (await o.all([Double.start(o, 1), Ask.start(o)]))[1],
+    async (o) => (await o.map([1], 1, () => Ask.start(o)))[0],
+  ];
+  for (const way of ways) {
+    const run = async (bound: typeof before | typeof output) => {
+      await using t = setUp();
+      t.node.bind(new Activity("ask", { output: bound }), () => answer);
+      t.node.bind(new Orchestrator("child", { output: bound }), () => answer);
+      t.node.bind(new Operation(Model, "get", { output: bound }), () => answer);
+      t.node.bind(Main, way);
+      return await t.node.run(Main);
+    };
+    await assert.rejects(run(before), /unknown field refund, and lacks refundOrder/);
+    assert.deepEqual(await run(output), { text: "a" }); // the code only returns more than its schema has
+  }
+});
+
+test("a saga names the step whose input does not fit", async () => {
+  await using t = setUp();
+  t.node.bind(Main, (o) => Saga.run(o, (saga) => saga.call(Do, Undo, 19.5 as never)));
+  await assert.rejects(t.node.run(Main), /the input of do does not fit/);
 });

@@ -234,6 +234,25 @@ test("a heartbeat behind a full pipe is sent when there is room", async () => {
   await assert.rejects(worker.run(), /progress 2/);
 });
 
+test("a result from outside or of another service may have an unknown field beside an absent one", async () => {
+  const output = z.object({ text: z.string(), note: z.string().optional() });
+  const [Hook, Foreign] = [new Activity("hook", { output }), new Activity("foreign", { output })];
+  const Main = new Orchestrator("lenient", { output: z.array(output) });
+  const token = Promise.withResolvers<string>();
+  await using worker = new Worker({ addresses });
+  await using service = new Worker({ addresses });
+  service.bind(new Activity("foreign", { output: z.unknown() }), () => ({ text: "b", more: 1 }));
+  worker.bind(Hook, async (attempt) => {
+    token.resolve(await attempt.token());
+    throw new ResultPending();
+  });
+  worker.bind(Main, async (o) => [await Hook.call(o), await Foreign.call(o)]);
+  await Promise.all([worker.start(), service.start()]);
+  const run = await node.client.start(Main, "lenient");
+  await promisify(execFile)(binary, ["complete", await token.promise, "--data", '{"text":"a","more":1}', "--address", node.address]);
+  assert.deepEqual(await run.result(), [{ text: "a" }, { text: "b" }]);
+});
+
 test("a result from outside that does not fit leaves room for the right one", async () => {
   const Ask = new Activity("ask-outside", { output: z.boolean() });
   const Main = new Orchestrator("outside", { output: z.boolean() });

@@ -60,3 +60,29 @@ test("a transform must not apply again at the next hop", () => {
   const taxed = z.object({ cents: z.number().transform((cents) => cents * 1.2) });
   assert.throws(() => inputOf(taxed).encode({ cents: 100 }), /value\.cents, and would change the value again/);
 });
+
+const outputOf = (output: Schema) => new Activity("a", { output }).output;
+
+test("an own result has no unknown field beside an absent one", () => {
+  const renamed = { text: "a", refund: "7" };
+  for (const refundOrder of [z.string().optional(), z.string().default("")]) {
+    const answer = z.object({ text: z.string(), refundOrder });
+    assert.throws(() => outputOf(answer).decodeOwn(renamed), /unknown field refund, and lacks refundOrder.*"refund": z\.unknown/);
+    assert.throws(() => outputOf(z.record(z.string(), z.array(answer.nullable()))).decodeOwn({ k: [null, renamed] }), /field k\.1\.refund/);
+    outputOf(answer).decode(renamed);
+    outputOf(answer).decodeOwn({ ...renamed, refund: "" });
+    outputOf(answer).decodeOwn({ ...renamed, refundOrder: "7" });
+    outputOf(answer.extend({ refund: z.unknown().optional() })).decodeOwn(renamed);
+  }
+  const migrated = z.preprocess(({ refund, ...rest }: typeof renamed) => ({ refundOrder: refund, ...rest }), z.object({ refundOrder: z.string().optional() }));
+  assert.deepEqual(outputOf(migrated).decodeOwn(renamed), { refundOrder: "7" });
+});
+
+test("a result is sent without the fields that its schema does not know", () => {
+  const line = z.object({ id: z.number(), note: z.string().optional() });
+  assert.equal(outputOf(z.array(line)).trim('[{"id":1,"usage":5}]'), '[{"id":1}]');
+  assert.equal(outputOf(line.transform(({ id }) => ({ key: id }))).trim('{"id":1,"usage":5}'), '{"id":1}');
+  for (const whole of [line.loose(), unchecked(), z.object({ id: z.string() }), z.object({ other: z.string().optional() })]) {
+    assert.equal(outputOf(whole).trim('{"id":1,"usage":5}'), '{"id":1,"usage":5}');
+  }
+});

@@ -102,13 +102,70 @@ func TestARenamedFieldOfAResultParksEveryRun(t *testing.T) {
 			}
 			for _, fits := range []*reprise.Registry{
 				reading[struct{ Tax int }](&seen, option), reading[struct{ Price, Tax, Fee int }](&seen, option), reading[ignoring](&seen, option),
-				reading[struct{ Tax, Fee *int }](&seen, option), reading[reprise.None](&seen, option), reading[reprise.Raw](&seen, option),
+				reading[struct{ Price, Tax, Fee *int }](&seen, option), reading[reprise.None](&seen, option), reading[reprise.Raw](&seen, option),
 			} {
 				if _, err := advanceWith(atLevel(8), fits, past); err != nil {
 					t.Errorf("%T at level %d: %v", codec, level, err)
 				}
 			}
 		}
+	}
+}
+
+func TestARenamedOptionalFieldParksOnlyAnOwnResult(t *testing.T) {
+	type pointer struct{ Text, RefundOrder *string }
+	type omitted struct {
+		Text        string
+		RefundOrder string `json:",omitempty"`
+	}
+	type ignoring struct {
+		_ struct{} `reprise:"ignore=Refund"`
+		omitted
+	}
+	type withRest struct {
+		omitted
+		Rest map[string]any `json:",embed"`
+	}
+	const renamed = `{"Text":"a","Refund":"7"}`
+	var seen string
+	for _, codec := range []reprise.Codec{reprise.JSON, wrappedJSON{reprise.JSON}} {
+		option := reprise.WithCodec(codec)
+		foreign := with(func(o *reprise.Orchestration, _ int) (any, error) {
+			return reprise.NewActivity[int, omitted]("of another service").Call(o, 1)
+		}, option)()
+		for i, c := range []struct {
+			r      *reprise.Registry
+			result string
+			parks  bool
+		}{
+			{reading[pointer](&seen, option), renamed, true},
+			{reading[omitted](&seen, option), renamed, true},
+			{reading[[]omitted](&seen, option), "[" + renamed + "]", true},
+			{reading[omitted](&seen, option), `{"Text":"a","Empty":[],"Refund":"7"}`, true},
+			{reading[omitted](&seen, option), `{"Text":"a","Refund":"","Empty":{"n":0}}`, false},
+			{reading[omitted](&seen, option), `{"Text":"a","Refund":"7","RefundOrder":"7"}`, false},
+			{reading[pointer](&seen, option), `{"Text":"a","Refund":"7","RefundOrder":null}`, false},
+			{reading[ignoring](&seen, option), renamed, false},
+			{reading[withRest](&seen, option), renamed, false},
+			{foreign, renamed, false},
+		} {
+			if _, err := resultAt(8, c.r, history.Payload(c.result)); c.parks != (err != nil) || c.parks && !strings.Contains(err.Error(), `"Refund"`) {
+				t.Errorf("%T, case %d: %v", codec, i, err)
+			}
+		}
+	}
+	fitsOnlyBefore[omitted](t, renamed, `"RefundOrder" is missing`)
+
+	// A result from outside is a message, also in a replay.
+	r := reading[omitted](&seen)
+	past, err := resultAt(8, reading[reprise.Raw](&seen), history.Payload(renamed))
+	if _, parked := advanceWith(atLevel(8), r, past); err != nil || parked == nil {
+		t.Fatalf("the first run gives %v, and the replay %v", err, parked)
+	}
+	result := slices.IndexFunc(past, func(e history.Event) bool { return e.Body.Kind() == history.KindTaskCompleted })
+	past[result].Extra = history.Note{FromOutside: true}.Extra()
+	if _, err := advanceWith(atLevel(8), r, past); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -48,14 +48,17 @@ class Reading:
     whole: bool = False  # it is passed on or stored again, so it must lose no field
     exact: bool = False  # a union looks for its best member
     replayed: bool = False  # an orchestrator gets it, so each reading must give the same
+    own: bool = False  # the program's own code has returned it, so only another release can have had other fields
     ignored: frozenset[str] = frozenset()
 
     def inside(self, cls: type) -> "Reading":
         names = getattr(cls, "__reprise_ignore__", None)
         return replace(self, ignored=self.ignored | names) if names else self
 
-    def check(self, data: dict[str, Any], extra: Collection[str], missing: list[str], has_fields: bool) -> None:
-        """Refuses an object with these unknown fields, which lacks these required ones."""
+    def check(
+        self, data: dict[str, Any], extra: Collection[str], missing: list[str], absent: list[str], has_fields: bool
+    ) -> None:
+        """Refuses an object with these unknown fields. It lacks the `absent` ones, and needs the `missing` ones."""
         counted = [k for k in extra if data[k] is not None and k.lower() not in self.ignored]
         if "*" in self.ignored:
             counted = []
@@ -63,7 +66,13 @@ class Reading:
             raise Unfit(f"it has the unknown field {counted[0]!r}, and lacks {missing[0]!r}")
         if counted and (self.exact or (has_fields and len(extra) == len(data))):
             raise Unfit(f"it has the unknown field {counted[0]!r}")
-        if self.whole and (lost := [k for k in counted if not _empty(data[k])]):
+        lost = [k for k in counted if not _empty(data[k])]
+        if lost and self.own and absent:
+            raise Unfit(
+                f"it has the unknown field {lost[0]!r}, and lacks {absent[0]!r}; if that is its new name, keep the "
+                f"stored name; if it may be dropped, give its class @reprise.ignore({lost[0]!r})"
+            )
+        if lost and self.whole:
             raise Unfit(f"the field {lost[0]!r} would be lost; add it to the type, or list it in @reprise.ignore")
         if missing:
             raise Unfit(f"it lacks the field {missing[0]!r}; give that a default if it may be left out")
@@ -71,6 +80,7 @@ class Reading:
 
 INPUT = Reading(whole=True)
 RESULT = MESSAGE = Reading()
+OWN_RESULT = Reading(own=True)
 
 
 @functools.cache

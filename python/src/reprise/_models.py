@@ -201,7 +201,8 @@ def _check_extra(value: Any, data: Any, how: Reading) -> None:
         names = {n: n for n in cls.model_fields} | {f.alias: n for n, f in cls.model_fields.items() if f.alias}
         names |= {_read_name(n, f): n for n, f in cls.model_fields.items()}
         if "extra" not in cls.model_config:
-            how.check(data, [k for k in data if k not in names and k not in cls.model_computed_fields], [], bool(names))
+            extra = [k for k in data if k not in names and k not in cls.model_computed_fields]
+            how.check(data, extra, [], [n for n in cls.model_fields if n not in value.model_fields_set], bool(names))
         pairs = [(getattr(value, names[key]), item) for key, item in data.items() if key in names]
     elif isinstance(value, list | tuple) and isinstance(data, list):
         pairs = zip(value, data, strict=False)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, Unpack
 
 from ._blocks import Saga, Scope, enter_later
 from ._errors import Canceled
-from ._fields import RESULT, Reading, Unfit, replayed
+from ._fields import OWN_RESULT, RESULT, Reading, Unfit, replayed
 from ._futures import Future, Wait, ids_of, waiting
 from ._options import ActivityOptions, Duration, duration, time_of
 from ._run import Pending, Run
@@ -69,8 +69,9 @@ class _Results(Shape):
     def read(self, data: Any, how: Reading) -> list[Any]:
         values = []
         for future, item in zip(self.futures, data or (), strict=True):
+            how = OWN_RESULT if future._id in future._run.own else future._how
             try:
-                values.append(future._shape.read(item, replayed(future._how)))
+                values.append(future._shape.read(item, replayed(how)))
             except Unfit as e:
                 raise Unfit(f"{future._what}: {e}") from None
         return values

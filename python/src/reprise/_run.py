@@ -9,7 +9,7 @@ from typing import Any
 
 from ._connection import Header, pack
 from ._errors import Canceled, Error, Failure, error_of, failure_of, is_answer, printable
-from ._fields import RESULT, Reading, Unfit, replayed
+from ._fields import OWN_RESULT, RESULT, Reading, Unfit, replayed
 from ._loop import (
     ContinueAsNew,
     Loop,
@@ -116,6 +116,7 @@ class Run(Loop):
         self.conditions: dict[int, tuple[Callable[[], object], contextvars.Context]] = {}
         self.unawaited: dict[int, tuple[str, str]] = {}  # what it is, and its line
         self.messages: dict[tuple[str, str], Shape] = {}  # the types that the code has asked for
+        self.own: set[int] = set()  # the futures of this step whose results the program's own code has returned
         self._ending: list[tuple[Block, Header, bytes]] = []
         self._closing: list[Task] = []  # they run the cleanup of async generators
         self._ended = False
@@ -172,7 +173,8 @@ class Run(Loop):
             if failure := fact.get("err"):
                 pending.error = error_of(failure, self.number)
             else:
-                pending.value = pending.shape.load(body, replayed(pending.how))
+                self.own = set(fact.get("own", ()))
+                pending.value = pending.shape.load(body, replayed(OWN_RESULT if self.own else pending.how))
         except Unfit as e:
             raise Refused(unfit(e)) from None
         pending.end()

@@ -130,8 +130,10 @@ class Record(Shape):
                 except Unfit as e:
                     raise e.at(key) from None
         if extra or len(values) < len(self.fields):
-            lacking = [f for f in self.fields if f.name not in values and not f.has_default]
-            how.check(data, extra, [f.stored for f in lacking if not f.shape.optional], bool(self.fields))
+            absent = [f for f in self.fields if f.name not in values]
+            lacking = [f for f in absent if not f.has_default]
+            missing = [f.stored for f in lacking if not f.shape.optional]
+            how.check(data, extra, missing, [f.stored for f in absent], bool(self.fields))
             values |= {field.name: None for field in lacking}
         return values if self.is_dict else self._make(values)
 
