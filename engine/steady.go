@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"encoding/binary"
+	"encoding/base32"
 	"slices"
 	"strconv"
 	"time"
@@ -26,6 +26,8 @@ const (
 	maxInherited = 1000
 	// recentReadings is how many readings of the clock a deadline is compared with.
 	recentReadings = 256
+	// maxSortedBytes bounds the inputs whose fields are sorted for a key. That takes several times as long as the hash.
+	maxSortedBytes = 64 << 10
 )
 
 // origins knows the values that the code has got from the execution.
@@ -65,20 +67,24 @@ func (o *origins) tieFresh(key history.StepKey) {
 			o.made = make(map[string]string)
 		}
 		if len(o.made) < maxMadeIDs {
-			o.made[id] = string(append(key[:], byte(i)))
+			o.made[id] = base32.StdEncoding.EncodeToString(append(key[:], byte(i)))
 		}
 	}
 	o.endFresh()
 }
 
-// steadyForm returns a steady form of a text, which may be the text itself. standIn returns false for data.
+// steadyForm returns a steady form of a text, which may be the text itself. standIn returns false for data. JSON
+// stays valid: a number without a stand-in becomes 0, and all other values are in strings.
 func steadyForm(text []byte, standIn func(v steady.Value, text []byte) (string, bool)) []byte {
 	var out []byte
 	copied := 0
 	for v := steady.Next(text, 0); v.From < v.To; v = steady.Next(text, v.To) {
 		if s, ok := standIn(v, text[v.From:v.To]); ok {
-			out = binary.AppendUvarint(append(append(out, text[copied:v.From]...), 0), uint64(len(s)))
-			out, copied = append(out, s...), v.To
+			if out, copied = append(out, text[copied:v.From]...), v.To; s == "" {
+				out = append(out, '0')
+			} else {
+				out = append(append(append(out, '<'), s...), '>')
+			}
 		}
 	}
 	if copied == 0 {
@@ -87,8 +93,16 @@ func steadyForm(text []byte, standIn func(v steady.Value, text []byte) (string, 
 	return append(out, text[copied:]...)
 }
 
-// forKey returns the steady form for a key. inherited has the [inheritedIDs] of the run.
+// forKey returns the steady form for a key. The order of fields does not count, because a model or a new release may
+// write the same call differently. inherited has the [inheritedIDs] of the run.
 func (o *origins) forKey(input []byte, now time.Time, inherited map[string]string) []byte {
+	if input = o.withStandIns(input, now, inherited); len(input) > maxSortedBytes {
+		return input
+	}
+	return steady.Text(input, now)
+}
+
+func (o *origins) withStandIns(input []byte, now time.Time, inherited map[string]string) []byte {
 	return steadyForm(input, func(v steady.Value, text []byte) (string, bool) {
 		if v.Form != steady.ID {
 			_, ok := v.TimeNear(now)

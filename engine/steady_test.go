@@ -9,19 +9,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// shownSteady puts the stand-ins into angle brackets.
-func shownSteady(steady []byte) (shown string) {
-	for at := 0; at < len(steady); at++ {
-		if steady[at] != 0 {
-			shown += string(steady[at])
-			continue
-		}
-		size := int(steady[at+1])
-		shown, at = shown+"<"+string(steady[at+2:at+2+size])+">", at+1+size
-	}
-	return shown
-}
-
 func TestTimesOfTheClockStandAsOffsets(t *testing.T) {
 	first := time.Date(2027, 1, 5, 9, 0, 0, 3456789, time.UTC)
 	last := time.Date(2027, 1, 5, 9, 17, 22, 123456789, time.UTC)
@@ -44,7 +31,7 @@ func TestTimesOfTheClockStandAsOffsets(t *testing.T) {
 		`[99999999999999999999,9999999999999999999,000000000]`:                   "",
 		`12027-01-05T09:17:22Z 2027-13-05T09:17:22Z 2027-01-05T09:1`:             "",
 	} {
-		if got := shownSteady(o.forReplay([]byte(text), last)); got != want && (want != "" || got != text) {
+		if got := string(o.forReplay([]byte(text), last)); got != want && (want != "" || got != text) {
 			t.Errorf("%s counts as %s", text, got)
 		}
 	}
@@ -55,7 +42,7 @@ func TestNewIDStandsForItsStep(t *testing.T) {
 	var o origins
 	expect := func(want string) {
 		t.Helper()
-		if got := shownSteady(o.forKey([]byte("ref-"+one+" 1"+other), time.Time{}, nil)); !regexp.MustCompile("(?s)^" + want + "$").MatchString(got) {
+		if got := string(o.withStandIns([]byte("ref-"+one+" 1"+other), time.Time{}, nil)); !regexp.MustCompile("(?s)^" + want + "$").MatchString(got) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -65,17 +52,17 @@ func TestNewIDStandsForItsStep(t *testing.T) {
 	expect("ref-" + one + " 1" + other)
 	o.fresh = []string{other}
 	o.tieFresh(history.StepKey{'k'})
-	expect("ref-" + one + " 1<k.*>")
+	expect("ref-" + one + " 1<NMA+=*>")
 }
 
 func TestKeyLeavesOutAllTimes(t *testing.T) {
 	now := time.Date(2027, 1, 5, 9, 0, 0, 0, time.UTC)
 	for text, want := range map[string]string{
-		`["2027-01-05T09:17:22.5Z","2031-01-05T00:00:00+01:00"]`:             `["<>","<>"]`,
-		fmt.Sprint(now.Unix(), now.AddDate(1, 0, 0).UnixMilli(), 1234567890): "<> <> 1234567890",
+		`["2027-01-05T09:17:22.5Z","2031-01-05T00:00:00+01:00"]`:             `["0","0"]`,
+		fmt.Sprint(now.Unix(), now.AddDate(1, 0, 0).UnixMilli(), 1234567890): "0 0 1234567890",
 		`["2027-01-05","0001-01-01T00:00:00Z",9223372036854775807]`:          `["2027-01-05","0001-01-01T00:00:00Z",9223372036854775807]`,
 	} {
-		if got := shownSteady(new(origins).forKey([]byte(text), now, nil)); got != want {
+		if got := string(new(origins).withStandIns([]byte(text), now, nil)); got != want {
 			t.Errorf("%s counts as %s, want %s", text, got, want)
 		}
 	}
@@ -84,7 +71,24 @@ func TestKeyLeavesOutAllTimes(t *testing.T) {
 func TestInheritedIDsStandAsTheirPlaces(t *testing.T) {
 	input := []byte(`["abcdef01-abcd-8bcd-abcd-abcdefabcdef","abcdef01-abcd-4bcd-abcd-abcdefabcdef"]`)
 	const want = `["<#0>","abcdef01-abcd-4bcd-abcd-abcdefabcdef"]`
-	if got := shownSteady(new(origins).forKey(input, time.Time{}, inheritedIDs(input))); got != want {
+	if got := string(new(origins).withStandIns(input, time.Time{}, inheritedIDs(input))); got != want {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestKeyIgnoresTheOrderOfFields(t *testing.T) {
+	const id = "abcdef01-abcd-8bcd-abcd-abcdefabcdef"
+	now := time.Date(2027, 1, 5, 9, 0, 0, 0, time.UTC)
+	o := origins{fresh: []string{id}}
+	o.tieFresh(history.StepKey{'"'})
+	form := func(format string, at time.Time) string {
+		return string(o.forKey(fmt.Appendf(nil, format, id, at.Unix()), now, nil))
+	}
+	first := form(`{"ref":%q,"at":%d,"room":{"name":"hotel","cents":200}}`, now)
+	if again := form(`{"room":{"cents":200,"name":"hotel"},"at":%[2]d,"ref":%[1]q}`, now.Add(time.Hour)); again != first {
+		t.Errorf("the same call counts as %q and as %q", first, again)
+	}
+	if other := form(`{"ref":%q,"at":%d,"room":{"name":"hotel","cents":201}}`, now); other == first {
+		t.Errorf("another amount also counts as %q", first)
 	}
 }
