@@ -14,8 +14,8 @@ import (
 // A call returns what has happened. A cancellation only asks it to end, and its future is done when
 // the outcome is known, or when the grace is over.
 
-// WithGrace sets how long a run waits for an activity that was canceled or has timed out, and how long a
-// critical section may go on after a cancellation. The default is [DefaultGrace]. You may change it while runs are open.
+// WithGrace sets how long a run waits for an activity that was canceled or has timed out, how long a saga waits before it
+// undoes a step whose outcome is unknown, and how long a critical section may go on after a cancellation. The default is [DefaultGrace]. You may change it while runs are open.
 //
 // Once an activity is canceled, this time replaces its own time limits.
 func WithGrace(d time.Duration) RegistryOption {
@@ -104,6 +104,9 @@ func (a *attempts) fail(last error) {
 			t.last.left = a.requested
 			t.outlasted = !a.o.h.Now().Before(a.requested.Add(cmp.Or(t.grace, a.o.grace())))
 		}
+	}
+	if t.unclear && !t.outlasted && a.about.Kind != history.WaitsForEntity {
+		t.gaveUp = a.o.h.Now()
 	}
 	if t.follow(cmp.Or(t.grace, a.o.grace())); a.o.h.MayWait() || aborted {
 		t.watchAll(a.o)

@@ -71,16 +71,39 @@ func awaitEnd(o *Orchestration, grace time.Duration, all []*future) {
 	}
 }
 
+// awaitRequests begins the wait for the requests of steps whose outcome is unknown. A function that has given up on a
+// request returns, but the service may still be working on it. Nothing shows when that ends, so it gets the whole grace.
+func awaitRequests(o *Orchestration, grace time.Duration, all []*future) {
+	var newest *trail
+	for _, f := range all {
+		if t := &f.trail; !f.noEffect && !t.gaveUp.IsZero() && (newest == nil || t.gaveUp.After(newest.gaveUp)) {
+			newest = t
+		}
+	}
+	if newest == nil || !o.h.Rules().Corrected(patches.AwaitsRequests) {
+		return
+	}
+	step := newest.lastBegun
+	step.Local = true
+	if o.h.AwaitStep(step, newest.gaveUp.Add(grace), func(bool) { newest.awaited-- }) {
+		newest.awaited++
+	}
+}
+
 // trail is what the attempts of a future may have done, and may still do.
 type trail struct {
 	last    trailAttempt
 	earlier []trailAttempt // those that may run on
+	// lastBegun differs from last if that was refused.
+	lastBegun history.AwaitedStep
 	// grace is above 0 if the code will wait for the functions.
 	grace time.Duration
 	// awaited counts the graces and the canceled operations that have not ended.
 	awaited int
 	// unclear is true if an attempt that has failed may have acted.
 	unclear bool
+	// gaveUp is when such a call has failed, unless it is an operation. Its requests may outlive its functions.
+	gaveUp time.Time
 	// notBegun is true if the last attempt never began, and declined if it has failed without an effect after its
 	// cancellation.
 	notBegun, declined bool
@@ -117,7 +140,9 @@ func (t *trail) nextAttempt() {
 	t.last, t.notBegun = trailAttempt{}, false
 }
 
-func (t *trail) began(step history.AwaitedStep) { t.last = trailAttempt{AwaitedStep: step, open: true} }
+func (t *trail) began(step history.AwaitedStep) {
+	t.last, t.lastBegun = trailAttempt{AwaitedStep: step, open: true}, step
+}
 
 // watchAll begins the graces that are not over yet.
 func (t *trail) watchAll(o *Orchestration) {

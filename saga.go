@@ -27,7 +27,7 @@ import (
 //		return reprise.StepWithOutput(o, &saga, Charge, Refund, in).Await(o)
 //	}
 type Saga struct {
-	// Grace limits the wait for a step whose function runs on after a cancellation or a timeout.
+	// Grace is how long an undo waits for a step whose outcome is unknown, as after a cancellation or a timeout.
 	// 0 means that of the registry; see [WithGrace]. Set it before the first step.
 	Grace time.Duration
 	// OwnKeys says that steps give services a key of their own, such as the order number, and not [AttemptInfo].Key.
@@ -376,6 +376,7 @@ func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaS
 			f.seen, f.unwanted, futures = true, true, append(futures, f) // the undo settles it, whatever its outcome is
 		}
 	}
+	awaitRequests(o, s.grace(o), futures)
 	awaitEnd(o, s.grace(o), futures)
 	for i := len(steps) - 1; i >= 0; i-- {
 		if steps[i].future != nil && !steps[i].future.mayHaveActed() {

@@ -42,7 +42,8 @@ type AwaitedStep struct {
 	Name   string `json:"name"`
 	// Child is set for a sub-orchestration. The functions are those of its activities then.
 	Child InstanceID `json:"child,omitempty"`
-	// Local is set if the cluster cannot find the function, as that of a local activity. The grace takes its full time.
+	// Local is set if the cluster cannot find what still runs: a local activity, or a request that a function has given
+	// up on. The grace takes its full time.
 	Local bool `json:"local,omitempty"`
 }
 

@@ -47,7 +47,7 @@ func (b *graceBank) read() []string {
 	return slices.Clone(b.done)
 }
 
-func (b *graceBank) charge(in string) (int, error) {
+func (b *graceBank) charge(ctx context.Context, in string) (int, error) {
 	attempt := strings.Count(strings.Join(b.read(), " "), "begin")
 	b.note("begin")
 	switch strings.Fields(in)[attempt] {
@@ -56,6 +56,13 @@ func (b *graceBank) charge(in string) (int, error) {
 		b.note("end")
 	case "unknown":
 		return 0, reprise.ErrOutcomeUnknown
+	case "abandons": // the bank goes on with a request that its caller has given up on
+		time.AfterFunc(20*time.Second, func() { b.note("end") })
+		<-ctx.Done()
+		return 0, ctx.Err()
+	case "disconnects":
+		time.AfterFunc(20*time.Second, func() { b.note("end") })
+		return 0, errors.New("connection reset")
 	case "declined":
 		return 0, reprise.NewError("refused", "declined")
 	}
@@ -64,8 +71,10 @@ func (b *graceBank) charge(in string) (int, error) {
 
 func (b *graceBank) registry(rules rules, order func(*reprise.Orchestration, string) (int, error), opts ...reprise.RegistryOption) *reprise.Registry {
 	r := rules.registry(opts...)
-	reprise.Bind(r, graceCharge, func(_ context.Context, in string) (int, error) { return b.charge(in) })
-	reprise.Bind(r, graceTake, func(_ *reprise.EntityContext, _ *int, in string) (int, error) { return b.charge(in) })
+	reprise.Bind(r, graceCharge, b.charge)
+	reprise.Bind(r, graceTake, func(_ *reprise.EntityContext, _ *int, in string) (int, error) {
+		return b.charge(context.Background(), in)
+	})
 	reprise.Bind(r, graceRefund, func(context.Context, string) (int, error) { b.note("refund"); return 0, nil })
 	reprise.Bind(r, graceIdle, func(o *reprise.Orchestration, _ string) (int, error) { return 0, o.Sleep(time.Minute) })
 	reprise.Bind(r, graceChild, func(o *reprise.Orchestration, in string) (int, error) {
@@ -151,7 +160,11 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 				}, localGrace))
 				began := time.Now()
 				_, err := client.Execute(t.Context(), n.Client(), graceOrder, c.in)
-				if took := time.Since(began); took >= reprise.DefaultGrace {
+				limit := reprise.DefaultGrace
+				if errors.Is(err, reprise.ErrOutcomeUnknown) { // its request may be under way
+					limit += 10 * second
+				}
+				if took := time.Since(began); took >= limit {
 					t.Errorf("the saga took %v of simulated time", took)
 				}
 				if c.is != nil && !errors.Is(err, c.is) || c.is != reprise.ErrNotBegun && errors.Is(err, reprise.ErrNotBegun) {
@@ -160,6 +173,36 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 				time.Sleep(5 * second)
 				if got := strings.Join(b.read(), " "); got != c.want {
 					t.Errorf("got %q, want %q; error: %v", got, c.want, err)
+				}
+			})
+		})
+	}
+}
+
+func TestUndoWaitsForARequestThatItsStepHasGivenUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		step reprise.Doer[string, int]
+		in   string
+	}{
+		"canceled":       {graceCharge, "abandons"},
+		"timed out":      {graceCharge.With(reprise.Timeout(time.Second)), "abandons"},
+		"disconnected":   {graceCharge, "disconnects"},
+		"in a back-off":  {graceCharge.With(reprise.Retry(2, time.Hour)), "disconnects"},
+		"local activity": {graceCharge.With(reprise.Local()), "disconnects"},
+		"in a child":     {graceChild, "abandons"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				var b graceBank
+				n := start(t, b.registry(newRules, func(o *reprise.Orchestration, in string) (_ int, err error) {
+					var saga reprise.Saga
+					defer saga.Compensate(o, &err)
+					return reprise.Step(o, &saga, c.step, graceRefund, in).Await(o)
+				}))
+				_, err := client.Execute(t.Context(), n.Client(), graceOrder, c.in, client.WithTimeout(2*time.Second))
+				time.Sleep(time.Minute)
+				if got := strings.Join(b.read(), " "); got != "begin end refund" {
+					t.Errorf("got %q; error: %v", got, err)
 				}
 			})
 		})
@@ -189,7 +232,7 @@ func TestAwaitEndUnderOldRules(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		in, err := h.Status(t.Context())
 		if err != nil || len(in.Causes) != 1 || in.Causes[0].State != history.StepRunsOn || in.Causes[0].Name != "charge" ||
-			!strings.Contains(in.Waiting[0], "loss of its worker") {
+			!strings.Contains(in.Waiting[0], "may still be doing") {
 			t.Errorf("it waits for %v; %v", in.Causes, err)
 		}
 		crashed := time.Now()

@@ -165,6 +165,7 @@ var scenes = map[string]scene{
 		saga.OnFailure(o, "booking", func(o *reprise.Orchestration) error { return errorOf(refund.Call(o, 1)) })
 		return errorOf(charge.Call(o, 1))
 	})},
+	patches.AwaitsRequests: {failures: []*history.Failure{{Message: "no answer", Code: "reprise.outcome_unknown"}}, code: inSaga(pay)},
 	patches.RetriesLocalTrouble: {localFailure: &history.Failure{Type: history.FailureTimeout, Message: "too slow"}, code: func(o *reprise.Orchestration) error {
 		return errorOf(charge.Call(o, 1, reprise.Local()))
 	}},

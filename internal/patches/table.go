@@ -38,6 +38,7 @@ const (
 	DoubtsServerErrors        = "reprise.http-server-error-may-have-acted"
 	CarriedIsNoHistory        = "reprise.carried-is-no-history"
 	RefusesUnknownTags        = "reprise.unknown-tag-is-refused"
+	AwaitsRequests            = "reprise.undo-waits-for-requests"
 )
 
 // The names of markers, or their beginnings.
@@ -112,6 +113,7 @@ var Table = map[string]Row{
 	DoubtsServerErrors:        {8, 0, "a durable HTTP call took a status such as 500 for proof that the server had done nothing"},
 	CarriedIsNoHistory:        {8, 0, "ShouldContinueAsNew was true although the next execution would begin with most of the history"},
 	RefusesUnknownTags:        {8, 0, "a tag that looked like a setting, and was none, had no effect"},
+	AwaitsRequests:            {8, 0, "an undo could overtake a request that its step had given up on"},
 
 	Edition:        {0, 0, "the execution has today's rules; their version follows"},
 	RefusedUpdate:  {0, 0, "the check has refused an update that had waited; its number follows"},
