@@ -40,8 +40,10 @@ type partInput struct {
 	Step storedStep `json:"step"`
 	itemRange
 	// Seed is that of the keys of the batch's items.
-	Seed  string `json:"seed"`
-	Slots int    `json:"slots"`
+	Seed string `json:"seed"`
+	// Distinct is how many of the first items of the list are known to differ from each other.
+	Distinct int64 `json:"distinct,omitempty"`
+	Slots    int   `json:"slots"`
 	// Tolerate is after how many failures the part begins no further item.
 	Tolerate int64 `json:"tolerate"`
 }
@@ -217,8 +219,12 @@ const maxCauseBytes = 500
 // try starts an item. Its key does not depend on the part: a restored cluster may divide the list in another way.
 func (p *batchPart) try(item *partItem) *future {
 	input := p.Items[item.index]
+	position := p.First + int64(item.index)
+	if position < p.Distinct {
+		position = -1
+	}
 	hash := sha256.New()
-	hash.Write(binary.BigEndian.AppendUint64([]byte(p.Seed), uint64(p.First)+uint64(item.index)))
+	hash.Write(binary.BigEndian.AppendUint64([]byte(p.Seed), uint64(position)))
 	hash.Write(input)
 	key := history.StepKey(hash.Sum(nil))
 	if p.activity != nil {

@@ -47,9 +47,12 @@ type batchState struct {
 	Step     storedStep       `json:"step"`
 	Seed     string           `json:"seed,omitempty"`
 
-	FirstCursor json.RawMessage `json:"firstCursor,omitempty"`
-	Cursor      json.RawMessage `json:"cursor,omitempty"`
-	Waiting     []itemRange     `json:"waiting,omitempty"`
+	// FirstCursor and SecondCursor show a list that begins again, also if a cursor only means the same as the first.
+	FirstCursor  json.RawMessage `json:"firstCursor,omitempty"`
+	SecondCursor json.RawMessage `json:"secondCursor,omitempty"`
+	Cursor       json.RawMessage `json:"cursor,omitempty"`
+	Waiting      []itemRange     `json:"waiting,omitempty"`
+	Sorted       batches.Sorted  `json:"sorted,omitzero"`
 	// Rounds is how many items a part gets for each slot. It follows from how long they take.
 	Rounds int `json:"rounds,omitempty"`
 
@@ -208,9 +211,17 @@ func (b *batch) list() {
 }
 
 func (b *batch) addPage(items []json.RawMessage, next json.RawMessage) error {
-	last := len(next) == 0 || string(next) == "null" || len(items) == 0 && bytes.Equal(next, b.Cursor)
-	if !last && (bytes.Equal(next, b.Cursor) || bytes.Equal(next, b.FirstCursor)) {
+	last := len(next) == 0 || string(next) == "null" || string(next) == `""` || len(items) == 0 && bytes.Equal(next, b.Cursor)
+	if !last && (bytes.Equal(next, b.Cursor) || bytes.Equal(next, b.FirstCursor) || bytes.Equal(next, b.SecondCursor)) {
 		return errors.New("its Next is a cursor that it has had before, so the items would repeat; leave Next out on the last page")
+	}
+	for _, item := range items {
+		if err := b.Sorted.Add(item); err != nil {
+			return err
+		}
+	}
+	if b.SecondCursor == nil {
+		b.SecondCursor = next
 	}
 	b.addWaiting(itemRange{b.Progress.Listed, items})
 	b.Cursor, b.Progress.AllListed, b.Progress.Listed = next, last, b.Progress.Listed+int64(len(items))
@@ -290,7 +301,7 @@ func (b *batch) startNewPart(slots int) {
 			break
 		}
 	}
-	in := partInput{Step: b.Step, itemRange: itemRange{from.First, from.Items[:n]}, Seed: b.Seed, Slots: min(slots, n), Tolerate: b.Progress.Tolerate - b.NewFailures}
+	in := partInput{Step: b.Step, itemRange: itemRange{from.First, from.Items[:n]}, Seed: b.Seed, Distinct: b.Sorted.Count, Slots: min(slots, n), Tolerate: b.Progress.Tolerate - b.NewFailures}
 	if from.First, from.Items = from.First+int64(n), from.Items[n:]; len(from.Items) == 0 {
 		next(&b.Waiting)
 	}
