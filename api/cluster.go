@@ -27,6 +27,9 @@ type Cluster struct {
 	Losses []Loss `json:"losses,omitempty"`
 	// Paused is set while nothing runs, after a restore with a pause. See [ResumeCluster].
 	Paused bool `json:"paused,omitempty"`
+	// LostSince is when the backup began from which the cluster was restored. It lacks what the old one accepted later.
+	// It is zero if that was still frozen.
+	LostSince time.Time `json:"lostSince,omitzero"`
 	// Freezing is set while a freeze waits for running work, and Frozen from then until the thaw. See [FreezeCluster].
 	Freezing bool `json:"freezing,omitempty"`
 	Frozen   bool `json:"frozen,omitempty"`

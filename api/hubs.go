@@ -31,11 +31,11 @@ var (
 
 	ListReleases = declare[None, history.Releases](Operation{
 		Name: "ListReleases", Need: Reader, Slow: true,
-		Summary: "Describes the releases of the Go workers of a task hub, and its canary.",
+		Summary: "Describes the releases of the workers of a task hub, and its canary.",
 	})
 	SetCanary = declare[CanaryParams, CanaryChange](Operation{
 		Name: "SetCanary", Need: Operator, Effect: Changes,
-		Summary: "Gives a release of the Go workers a share of the new runs, or changes that share.",
+		Summary: "Gives a release of the workers a share of the new runs, or changes that share.",
 	})
 	EndCanary = declare[None, None](Operation{
 		Name: "EndCanary", Need: Operator, Effect: Changes,
@@ -43,7 +43,7 @@ var (
 	})
 	WithdrawRelease = declare[ReleaseName, None](Operation{
 		Name: "WithdrawRelease", Need: Operator, Effect: Changes,
-		Summary: "Takes all work from the Go workers of a release. Its runs wait.",
+		Summary: "Takes all work from the workers of a release. Its runs wait.",
 	})
 	ReadmitRelease = declare[ReleaseName, None](Operation{
 		Name: "ReadmitRelease", Need: Operator, Effect: Changes,

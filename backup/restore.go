@@ -129,6 +129,7 @@ func restore(ctx context.Context, from Store, id string, progress func(Progress)
 		t := a.tracker(progress)
 		made, err = build(cluster.RestoreSource{
 			Cluster:     e.cluster,
+			Time:        a.Time,
 			FormatLevel: a.FormatLevel,
 			Settings:    a.Settings,
 			Partitions:  a.cutPartitions(),

@@ -25,7 +25,7 @@ func Reason(text string) CancelOption {
 //
 // [Client.Terminate] ends an instance without running its code.
 //
-// Only the first request counts. A running activity finds its reason in context.Cause. Activities in other languages
+// Only the first request counts. A running activity finds its reason in context.Cause. Activities on Microsoft's SDKs
 // learn of the cancellation only when they send a heartbeat.
 func Cancel(ctx context.Context, c *Client, id history.InstanceID, opts ...CancelOption) error {
 	req := &reprisev1.CancelInstanceRequest{InstanceId: string(id)}

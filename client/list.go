@@ -20,7 +20,7 @@ import (
 // data such as an order number into the ID or a tag, and not into the name of an orchestrator: lists get slower
 // with each name, and only 1,000 names have metrics of their own.
 //
-// WaitsFor finds a wait for an event only in Go code, because other SDKs do not report it.
+// WaitsFor finds a wait for an event only in Go, TypeScript and Python, because Microsoft's SDKs do not report it.
 type Filter = history.Filter
 
 // Period is a time from From on, and before To. A zero time is no bound.

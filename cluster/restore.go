@@ -37,7 +37,8 @@ type RestoreConfig struct {
 
 // RestoreSource is a backup: the state of all partitions at one consistent cut.
 type RestoreSource struct {
-	Cluster     string // the ID of the old cluster; without it, an outbox delivers nothing again
+	Cluster     string    // the ID of the old cluster; without it, an outbox delivers nothing again
+	Time        time.Time // when the backup began; it may be zero
 	FormatLevel int
 	Partitions  []CutPartition // Node does not matter
 	Settings    []byte         // as in [Cut]; empty: every task hub keeps everything, and has no limits
@@ -87,7 +88,7 @@ func Restore(ctx context.Context, cfg RestoreConfig, from RestoreSource) (Restor
 	if cfg.Partitions < 0 || cfg.Partitions > MaxPartitions {
 		return Restored{}, fmt.Errorf("%w: %d partitions; 1 to %d are possible", ErrConfig, cfg.Partitions, MaxPartitions)
 	}
-	source := backups.Source{Cluster: from.Cluster, FormatLevel: from.FormatLevel, Settings: from.Settings, Rows: from.Rows, Dealt: from.Dealt}
+	source := backups.Source{Cluster: from.Cluster, Time: from.Time, FormatLevel: from.FormatLevel, Settings: from.Settings, Rows: from.Rows, Dealt: from.Dealt}
 	for _, p := range from.Partitions {
 		source.Partitions = append(source.Partitions, backups.Partition{ID: p.ID, Slots: p.Slots, Epoch: p.Epoch})
 	}

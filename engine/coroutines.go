@@ -42,6 +42,8 @@ type coroutine struct {
 type CoroutinePanic struct {
 	Value string
 	Stack string // of the coroutine
+
+	site string
 }
 
 // String returns the value with which the coroutine panicked, as text.
@@ -131,7 +133,7 @@ func (x *Execution) runCoroutine(c *coroutine, yield func(struct{}) bool, fn fun
 	c.goroutine = goroutine.Current()
 	defer func() {
 		if v := recover(); v != nil && !x.parksPanic(v) && !x.unwinding && x.err == nil {
-			x.panicked = &CoroutinePanic{Value: guard.Text(v), Stack: x.guest.panicStack()}
+			x.panicked = &CoroutinePanic{Value: guard.Text(v), Stack: x.guest.panicStack(), site: x.guest.siteOr(panicSite)}
 		}
 	}()
 	CallUser(fn)

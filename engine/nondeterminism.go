@@ -89,6 +89,9 @@ func (x *Execution) diverge(decided history.Event) {
 	if x.replay.cursor < len(x.replay.recorded) {
 		e.Recorded = history.Describe(x.replay.recorded[x.replay.cursor])
 	}
+	if p := &x.current.panic; x.notePanic(nil) && !p.recorded && !p.forLimit {
+		p.found.explain(e)
+	}
 	x.fail(e)
 }
 
@@ -100,12 +103,12 @@ func (x *Execution) missingDecision() {
 		x.locate = true
 		x.resume()
 	}
-	x.fail(&history.NondeterminismError{
+	x.fail(x.UnrecordedPanic().explain(&history.NondeterminismError{
 		EventIndex: x.replay.recordedAt + x.replay.cursor,
 		Recorded:   history.Describe(x.replay.recorded[x.replay.cursor]),
 		Site:       x.site,
 		OtherOrder: x.replaysOwnEpisode(),
-	})
+	}))
 }
 
 // replaysOwnEpisode reports whether the build that runs has recorded the episode that it replays.

@@ -36,6 +36,14 @@ func (p *ParkedPanic) Error() string {
 	return text + ": " + history.BriefReason(p.Failure.Message)
 }
 
+// explain names the panic as the cause of a mismatch, and returns that. p may be nil.
+func (p *ParkedPanic) explain(e *history.NondeterminismError) *history.NondeterminismError {
+	if p != nil {
+		e.Panic, e.Site, e.OtherOrder = p.Error(), cmp.Or(p.Site, e.Site), false
+	}
+	return e
+}
+
 // runningPanic is what is known of the panic that runs the deferred functions of a coroutine.
 type runningPanic struct {
 	found *ParkedPanic
@@ -43,6 +51,8 @@ type runningPanic struct {
 	goesOn bool
 	// undoes is true if the history has an undo because of it, or if it reports a limit.
 	undoes bool
+	// recorded is true once such an undo has matched the history. Unlike undoes, it waits for the comparison.
+	recorded bool
 	// forLimit is true if it reports a limit.
 	forLimit bool
 	// waits is true while the coroutine waits. Decisions are then those of callbacks.
@@ -108,6 +118,9 @@ func (x *Execution) notePanic(v any) bool {
 	}
 	if v != nil && !p.found.hasValue {
 		p.found.Failure, p.found.hasValue = x.panicFailure(v), true
+		if first, ok := v.(*CoroutinePanic); ok {
+			p.found.Site = cmp.Or(first.site, p.found.Site)
+		}
 	}
 	return true
 }
@@ -163,10 +176,10 @@ func (x *Execution) parkHandler(v any, u *Update) {
 	}
 	if r := x.replay; r.cursor < len(r.recorded) {
 		if reply, ok := r.recorded[r.cursor].Body.(*history.UpdateCompleted); ok && reply.Request == u.Request && reply.Failure == nil {
-			x.fail(&history.NondeterminismError{
+			x.fail(x.current.panic.found.explain(&history.NondeterminismError{
 				EventIndex: r.recordedAt + r.cursor, Recorded: history.Describe(r.recorded[r.cursor]),
 				Decided: "a panic in the handler", Site: cmp.Or(x.guest.siteOr(panicSite), endOfProgram),
-			})
+			}))
 			x.blockForever()
 		}
 	}
@@ -178,10 +191,10 @@ func (u Undoing) Panicked(what string) {
 	x, r := u.x, u.x.replay
 	for i := r.cursor; i < len(r.recorded); i++ {
 		if note, err := r.recorded[i].Note(); err == nil && note.Undo != nil && note.Undo.Since == u.since && note.Undo.Step == what {
-			x.fail(&history.NondeterminismError{
+			x.fail(x.current.panic.found.explain(&history.NondeterminismError{
 				EventIndex: r.recordedAt + i, Recorded: history.Describe(r.recorded[i]),
 				Decided: "a panic in the undo of " + what, Site: cmp.Or(x.guest.siteOr(callSite), endOfProgram),
-			})
+			}))
 			x.blockForever()
 		}
 	}
@@ -194,12 +207,13 @@ func (x *Execution) checkUndoCause(undo *history.UndoNote, recorded history.Even
 		return
 	}
 	if note, err := recorded.Note(); err == nil && note.Undo != nil && !note.Undo.AfterPanic {
-		x.fail(&history.NondeterminismError{
+		x.fail(x.current.panic.found.explain(&history.NondeterminismError{
 			EventIndex: x.replay.recordedAt + x.replay.cursor, Recorded: history.Describe(recorded),
 			Decided: "a panic before the undo of " + undo.Step, Site: cmp.Or(x.guest.siteOr(panicSite), endOfProgram),
-		})
+		}))
 		x.blockForever()
 	}
+	x.current.panic.recorded = true
 }
 
 // deferredByPanic is the address in the runtime to which each deferred function returns that a panic has called.

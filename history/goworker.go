@@ -33,6 +33,8 @@ type GoWorker struct {
 	Stopping bool `json:"stopping,omitempty" msgpack:",omitempty"`
 	// Withdrawn is set by its node, together with Stopping, if its release is withdrawn.
 	Withdrawn bool `json:"withdrawn,omitempty" msgpack:",omitempty"`
+	// Hosted is set if its program is in TypeScript or Python.
+	Hosted bool `json:"hosted,omitempty" msgpack:",omitempty"`
 	// Blocked is set, together with Stopping, while the main loop of a program in TypeScript or Python does not answer.
 	Blocked bool `json:"blocked,omitempty" msgpack:",omitempty"`
 	// Sides are its connections to other nodes than [Worker].Node.

@@ -19,16 +19,18 @@ type NondeterminismError struct {
 	Decided  string
 	// Site is the source line ("file.go:12") where the code decides or waits.
 	Site string
-	// OtherOrder is set if the same program has recorded the step, or if steps have changed places. The release that
-	// started the run may then not help.
+	// OtherOrder is set if the same program has recorded the step, or if steps have changed places. Another release
+	// may then not help.
 	OtherOrder bool `msgpack:",omitempty" json:",omitempty"`
+	// Panic says where and why the code has panicked, if that is why it differs.
+	Panic string `msgpack:",omitempty" json:",omitempty"`
 }
 
 // BadReleaseRecipe is the page that tells how to get out of a [NondeterminismError].
 const BadReleaseRecipe = "https://github.com/reprise-run/reprise/blob/main/docs/develop/versioning.md#we-shipped-a-bad-release"
 
 // WaysOut is the hint for a person that goes with a [NondeterminismError].
-const WaysOut = "run the old release on one node, or put the change behind a patch marker (o.Patched), or give the new code a version; see " + BadReleaseRecipe
+const WaysOut = "run the release that recorded its last steps, or put the change behind a patch marker (o.Patched), or give the new code a version; see " + BadReleaseRecipe
 
 // WaysOutOfOrder is [WaysOut] for [NondeterminismError].OtherOrder.
 const WaysOutOfOrder = "sort the keys of maps, and let the code ask for the recorded steps first, in their order; see " + reason.OrderRecipe
@@ -40,8 +42,12 @@ func (e *NondeterminismError) Error() string {
 		}
 		return s
 	}
-	return fmt.Sprintf("nondeterministic orchestrator: at event %d the history says: %s; the code does: %s (at %s)",
-		e.EventIndex+1, side(e.Recorded), side(e.Decided), e.Site)
+	cause := "nondeterministic orchestrator"
+	if e.Panic != "" {
+		cause = e.Panic + reason.InReplay
+	}
+	return fmt.Sprintf("%s: at event %d the history says: %s; the code does: %s (at %s)",
+		cause, e.EventIndex+1, side(e.Recorded), side(e.Decided), e.Site)
 }
 
 // IsSDKMismatch reports whether f has the type with which one of Microsoft's SDKs says that code does not fit a

@@ -57,7 +57,7 @@ func (p *Plan) UpdateObjections() {
 		return
 	}
 	codes := p.Objections
-	p.Objections = nil
+	p.Objections, p.KeepOnly = nil, p.KeepOnly || slices.Contains(codes, "keep-only")
 	for _, code := range codes {
 		p.Object(cmp.Or(olderObjections[code], code))
 	}

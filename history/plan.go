@@ -21,6 +21,8 @@ type Plan struct {
 	MoreSteps int           `json:"moreSteps,omitempty"`
 	// Objections say why the rewind is refused; none: it is not.
 	Objections []Objection `json:"objections,omitempty"`
+	// KeepOnly is set with [ObjectionUndone] if [RedoUndone] would be refused, too.
+	KeepOnly bool `json:"keepOnly,omitempty" msgpack:",omitempty"`
 	// Recorded is set for a parked run whose history has a step with another input already. Other code cannot change that.
 	Recorded bool `json:"recorded,omitempty"`
 	// Unused are the decisions that name no step to which they could apply.

@@ -54,6 +54,7 @@ func (f *RewindForecast) RefuseUnnoted(of InstanceID, choice Undone) string {
 	}
 	f.Undone = []UndoneStep{{Instance: of, Step: UnknownSteps}}
 	f.Plan.Object(ObjectionUndone)
+	f.Plan.KeepOnly = true
 	return "its history is too old to say whether a saga has undone steps, and its local activities may run again; check the effects by hand and use --undone keep"
 }
 

@@ -25,7 +25,7 @@ type Worker struct {
 	Answered time.Time `json:"answered,omitzero"`
 	// Disconnected is set if it has disconnected with work items that it may still answer. It gets no new ones.
 	Disconnected time.Time `json:"disconnected,omitzero"`
-	// Filter says what it runs. Nil: every name that no Go program binds.
+	// Filter says what it runs. Nil: every name that no Go, TypeScript or Python program binds.
 	Filter *WorkFilter `json:"filter,omitempty"`
 	// Names has the names of Filter as the worker spells them, sorted, for each kind. Nil: they are not known.
 	Names *[WorkKinds][]string `json:"names,omitempty" msgpack:",omitempty"`

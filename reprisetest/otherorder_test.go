@@ -46,7 +46,7 @@ func TestAdviceForARangeOverAMapNamesTheOrder(t *testing.T) {
 				}
 				answer, err := s.Client().Why(t.Context(), "wages")
 				text := fmt.Sprint(answer, answer.Advice, in.Parked)
-				if err != nil || !strings.Contains(fmt.Sprint(answer.Advice), "sort the keys") || strings.Contains(text, "release that started it") || strings.Contains(text, "a deployment") {
+				if err != nil || !strings.Contains(fmt.Sprint(answer.Advice), "sort the keys") || strings.Contains(text, "release that recorded") || strings.Contains(text, "a deployment") {
 					t.Errorf("why: %s, %v", text, err)
 				}
 				if now, err := s.Client().Overview(t.Context()); err != nil || !slices.ContainsFunc(now.Troubles, func(t history.Trouble) bool { return t.Code == "other-order" }) {

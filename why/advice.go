@@ -19,7 +19,7 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 		}
 		a := advisor{hub, last.Instance}
 		if all := a.onWorker(last.Cause, facts); all != nil {
-			return a.orMisspelt(last.Cause, facts, all)
+			return a.withFacts(a.orMisspelt(last.Cause, facts, all), facts)
 		}
 		all := slices.Concat(onDeadlock(hub, t), a.onExcluded(last.Cause, facts), a.orMisspelt(last.Cause, facts, a.on(last.Cause)))
 		if !a.id.IsEntity() && facts.Status == history.Pending && codeOf(last.Cause).IsOfType() { // so nothing runs twice
@@ -33,7 +33,7 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 				all = append(all, Advice{"If the timer is the time limit for an update, send that", a.on(c)[0].Command})
 			}
 		}
-		return a.withUnlock(all, facts)
+		return a.withFacts(a.withUnlock(all, facts), facts)
 	}
 	var doubts, remedies []Advice
 	for _, l := range t.inCycle() {
@@ -65,7 +65,7 @@ func (a advisor) on(c history.Cause) []Advice {
 	if c = c.WithCode(); c.Code == string(reason.UnknownField) {
 		return a.onUnknownField(c)
 	} else if c.Code == string(reason.Misfit) {
-		return append(a.onMisfit(c), Advice{"Or end the run without running its code", a.about("terminate")})
+		return append(slices.Concat(a.onMisfit(c), a.onWrongResult(c)), Advice{"Or end the run without running its code", a.about("terminate")})
 	}
 	if c.State == history.CodeBacksOff {
 		return []Advice{{Text: "Repair what makes it fail. The code of the orchestrator tries again at " + moment(c.Until)}}
@@ -109,7 +109,7 @@ func (a advisor) on(c history.Cause) []Advice {
 	case c.State == history.MemoryTooSmall:
 		return a.onReason(reason.MemoryTooSmall, c)
 	case c.State == history.ClusterPaused:
-		return []Advice{{"The cluster is paused after its restore. If the old one does not run any more, let this one run", append(showCluster(), "resume")}}
+		return []Advice{{`The cluster is paused after its restore, and "reprise cluster" says what it has lost. If the old one does not run any more, let this one run`, append(showCluster(), "resume")}}
 	case c.State == history.ClusterFrozen:
 		return []Advice{{"An operator has frozen the cluster. Unless a restored cluster takes over its work, let it run again", append(showCluster(), "thaw")}}
 	case c.State == history.NeedsUpgrade:
@@ -292,7 +292,7 @@ func (a advisor) onUnknownField(c history.Cause) []Advice {
 			"Other releases take over its runs, so check first that they read its inputs in the same way",
 			a.command("withdraw", []string{"RELEASE"}, "--move")})
 	}
-	return append(all, Advice{"Or end the run without running its code", a.about("terminate")})
+	return append(slices.Concat(all, a.onWrongResult(c)), Advice{"Or end the run without running its code", a.about("terminate")})
 }
 
 func (a advisor) onEndsProcess(c history.Cause) []Advice {

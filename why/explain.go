@@ -65,6 +65,11 @@ type Facts struct {
 	Meant func(history.Cause) string
 }
 
+// mayBeGo is false if the code is known to be in another language.
+func (f Facts) mayBeGo() bool {
+	return !f.OnWorker && !slices.ContainsFunc(f.GoWorkers, func(w history.Worker) bool { return w.Go.Hosted })
+}
+
 // Look returns the present facts about an instance.
 type Look func(history.InstanceID) (Facts, error)
 

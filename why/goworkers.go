@@ -54,7 +54,7 @@ func (a advisor) onGoWorker(c history.Cause) []Advice {
 	case !c.OnGoWorker:
 		return nil
 	case episodeRuns(c):
-		text = "Wait until its code returns. If that hangs, the log of its worker has the stack; move slow work into an activity"
+		text = "Wait until its code returns. If that hangs, look for a loop or a blocking call, and move slow work into an activity. For Go code, the log of its worker has the stack"
 	case c.Kind != history.WaitsForCode || c.State != history.CodeUnbound:
 		return nil
 	case c.Withheld():

@@ -39,6 +39,20 @@ func (a advisor) onMisfit(c history.Cause) []Advice {
 	return append(all, Advice{"Or, if the orchestrator has passed a wrong input, deploy a repair of it. Then let it make the call again", rewind})
 }
 
+// onWrongResult offers to repeat the step whose result has parked a run. That step has succeeded, hence the dry run.
+func (a advisor) onWrongResult(c history.Cause) []Advice {
+	activity, ok := reason.ReadResult(c.Reason)
+	if !ok || c.Kind != history.WaitsForCode {
+		return nil
+	}
+	from := []string{"--from-last", activity}
+	if activity == "" {
+		from = []string{"--from", "STEP"}
+	}
+	return []Advice{{"Or, if the result is wrong, rewind the run to that call. It runs again with a new idempotency key, so see first what would run",
+		a.command("rewind", []string{string(a.id)}, append(from, "--dry-run")...)}}
+}
+
 // readDropping is [reason.ReadDropping] for a parked instance, or an activity.
 func readDropping(c history.Cause) (missing string, inMessage bool) {
 	if c.Kind == history.WaitsForActivity {

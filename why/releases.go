@@ -20,9 +20,22 @@ func aboutReleases(id history.InstanceID, f Facts) (all []string) {
 	return all
 }
 
+// withFacts completes the advice from the table of reasons, which knows neither the releases nor the language of a run.
+func (a advisor) withFacts(all []Advice, f Facts) []Advice {
+	earlier := "" // never f.Release, which has parked the run
+	if names := slices.Clone(f.OtherReleases); len(names) > 0 {
+		slices.Reverse(names)
+		earlier = " (try " + strings.Join(names, ", then ") + ")"
+	}
+	for i := range all {
+		all[i].Text = strings.ReplaceAll(all[i].Text, "{earlier}", earlier)
+	}
+	return slices.DeleteFunc(all, func(one Advice) bool { return !f.mayBeGo() && slices.Equal(one.Command, a.about("repro")) })
+}
+
 // onExcluded names the connected releases from which a canary or a withdrawal keeps a run that its code has parked.
 func (a advisor) onExcluded(c history.Cause, f Facts) (all []Advice) {
-	ofCode := []reason.Code{reason.Mismatch, reason.OtherOrder, reason.Panicked, reason.OperationPanicked, reason.UnknownField, reason.Misfit, reason.LacksLocal, reason.Stuck, reason.Unrecordable}
+	ofCode := []reason.Code{reason.Mismatch, reason.OtherOrder, reason.PanickedInReplay, reason.Panicked, reason.OperationPanicked, reason.UnknownField, reason.Misfit, reason.LacksLocal, reason.Stuck, reason.Unrecordable}
 	if c.Kind != history.WaitsForCode || !slices.Contains(ofCode, codeOf(c)) {
 		return nil
 	}

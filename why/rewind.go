@@ -14,7 +14,7 @@ import (
 // onFailed answers for an orchestration that has failed.
 func (a advisor) onFailed(f Facts) Answer {
 	answer := Answer{Sentences: failed(a.id, f.Failure), Advice: []Advice{{"Write a test that fails in the same way", a.about("repro")}}}
-	if f.OnWorker { // repro needs Go code
+	if !f.mayBeGo() { // repro needs Go code
 		answer.Advice[0] = Advice{"See which steps led to the failure", a.about("history")}
 	}
 	if err := a.addRewinds(&answer, f); err != nil {
@@ -35,7 +35,7 @@ const repairCause = "Repair the cause. Then rewind"
 func codeRepair(f Facts) string {
 	switch {
 	case f.OnWorker && f.Failure.IsSDKMismatch():
-		return "Deploy the release that started it on all workers. Then rewind it"
+		return "Deploy the release that recorded its last steps on all workers. Then rewind it"
 	case hasInvalidMessage(f.Failure):
 		return "The run will skip the message that does not fit. Rewind, and send valid data"
 	case hasFullStream(f.Failure): // a restart would make room, but it repeats the steps that are in force

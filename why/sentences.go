@@ -251,6 +251,9 @@ func sentence(l Link) string {
 			what += fmt.Sprintf(" (task %d)", *c.Task)
 		}
 	case history.WaitsForCode:
+		if codeOf(c) == reason.PanickedInReplay {
+			return fmt.Sprintf("%s has been parked%s: %s.", l.Instance, since(c.Since), reason.ReadPanic(c.Reason))
+		}
 		if c.Name == "" {
 			what = "code that can continue it"
 		}
@@ -262,7 +265,9 @@ func sentence(l Link) string {
 func details(c history.Cause, f Facts) (all []string) {
 	switch c.Kind {
 	case history.WaitsForCode:
-		all = append([]string{"It is parked: " + c.Reason + "."}, aboutParked(c.WithCode())...)
+		if all = aboutParked(c.WithCode()); codeOf(c) != reason.PanickedInReplay { // or the first sentence has the reason
+			all = slices.Insert(all, 0, "It is parked: "+c.Reason+".")
+		}
 	case history.WaitsForQueue:
 		all = aboutPlace(c)
 	case history.WaitsForEvent, history.WaitsForUpdate: // perhaps the sender has the wrong name
@@ -300,6 +305,8 @@ func aboutParked(c history.Cause) []string {
 	switch reason.Code(c.Code) {
 	case reason.Mismatch:
 		return []string{"The code no longer asks for the steps that this run has recorded. Usually a deployment has changed it."}
+	case reason.PanickedInReplay:
+		return []string{"That was in a replay, at a place that the run had passed before. Usually a deployment has changed the code."}
 	case reason.OtherOrder:
 		return []string{"The code asks for its steps in another order than this run has recorded, or with other inputs."}
 	case reason.UnknownField:

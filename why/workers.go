@@ -120,7 +120,7 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 		}
 		return append(a.on(c), a.findAndRaise(f)...)
 	case c.MayLetFail():
-		return []Advice{a.seeWorkers("Start a worker with the release that started it; it continues there by itself"), {"Or let it fail", a.about("let-fail")}}
+		return []Advice{a.seeWorkers("Start a worker with the release that recorded its last steps{earlier}; it continues there by itself"), {"Or let it fail", a.about("let-fail")}}
 	case c.Kind == history.WaitsForCode && len(f.Workers) == 0:
 		return a.onReason(reason.NoWorker, c)
 	case codeOf(c).OfWorkers() && codeOf(c).Advice() != nil:

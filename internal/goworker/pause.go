@@ -12,6 +12,9 @@ import (
 // Of returns the worker inside a *worker.Worker. Package worker sets it.
 var Of func(worker any) *Worker
 
+// MarkHosted tells the cluster that the code is in another process. Call it before [Worker.Run].
+func (w *Worker) MarkHosted() { w.offer.About.Hosted = true }
+
 // Pause makes the worker take no new work until [Worker.Resume]. It keeps what it has, and its end still counts as a death.
 func (w *Worker) Pause() {
 	w.changeOffer(func(o *workerwire.Offer) { o.About.Stopping, o.About.Blocked = true, !w.stopping })

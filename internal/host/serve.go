@@ -148,6 +148,7 @@ func (b *realCluster) serve(ctx context.Context, s serving) error {
 		return invalid(err)
 	}
 	inner := goworker.Of(w)
+	inner.MarkHosted()
 	watch := &watchdog{worker: inner, log: inner.Log(), ping: s.ping, pongs: s.pongs}
 	var about struct {
 		HealthAddress string `json:"healthAddress,omitempty"`

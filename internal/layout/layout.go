@@ -53,6 +53,8 @@ type Layout struct {
 	LastBackup time.Time `json:",omitzero"`
 	// Restored is when the cluster was restored from a backup, unless the old one was frozen.
 	Restored time.Time `json:",omitzero"`
+	// LostSince is set with Restored: it is when that backup began.
+	LostSince time.Time `json:",omitzero"`
 	// Paused is set from a restore with a pause until somebody resumes the cluster.
 	Paused bool `json:",omitempty"`
 	// Freeze says whether the cluster stands still.

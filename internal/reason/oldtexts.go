@@ -79,7 +79,19 @@ func ReadDropping(text string) (missing string, inMessage bool) {
 	return missing, unreadMessage.MatchString(text)
 }
 
+// ReadResult reads a text for [Misfit] or [UnknownField]. It reports whether the value is the result of a step, and
+// returns the name of that step if it is an activity.
+func ReadResult(text string) (activity string, ok bool) {
+	m := unreadResult.FindStringSubmatch(text)
+	if m == nil {
+		return "", false
+	}
+	activity, _ = strconv.Unquote(m[1])
+	return activity, true
+}
+
 var (
+	unreadResult  = regexp.MustCompile(`it does not read the output of (?:activity ("(?:[^"\\]|\\.)*"))?`)
 	missingField  = regexp.MustCompile(`"([^"]+)" is missing, and the code would drop the field "`)
 	unreadMessage = regexp.MustCompile(`it does not read the (?:event|update) "`)
 )
@@ -100,6 +112,15 @@ func WithoutInputs(text string) string {
 		return before + says + cmp.Or(BriefStep(sides), "nothing")
 	}
 	return before + says + cmp.Or(recorded, "nothing") + does + cmp.Or(decided, "nothing") + site
+}
+
+// InReplay follows the panic in a text for [PanickedInReplay].
+const InReplay = "; that was in a replay"
+
+// ReadPanic returns a text for [PanickedInReplay] without the two steps.
+func ReadPanic(text string) string {
+	panicked, _, _ := strings.Cut(text, InReplay)
+	return panicked
 }
 
 // endingSite matches the end of the report, and of a sentence around it.

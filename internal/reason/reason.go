@@ -19,8 +19,8 @@ type Reason struct {
 }
 
 // Advice is one thing that a person can do. In Text, {host} stands for "node" or "worker", {work} for the missing code,
-// {subject} for that of the reason, and {recipe} for the page on bad releases. Command is one of reprise, or empty.
-// It is about the instance, unless it has {subject} as its first argument.
+// {subject} for that of the reason, {earlier} for the releases before the last one, and {recipe} for the page on bad
+// releases. Command is one of reprise, or empty. It is about the instance, unless it has {subject} as its first argument.
 type Advice struct{ Text, Command string }
 
 func (c Code) row() row {

@@ -93,6 +93,9 @@ const OtherOrder Code = "other-order"
 // OrderRecipe is the page that tells how to get out of [OtherOrder].
 const OrderRecipe = "https://github.com/reprise-run/reprise/blob/main/docs/develop/versioning.md#change-the-order-of-a-list"
 
+// PanickedInReplay is a [Mismatch] of code that panics where the history goes on.
+const PanickedInReplay Code = "panicked-in-replay"
+
 // OperationPanicked is [Panicked] for an entity.
 const OperationPanicked Code = "operation-panicked"
 
@@ -121,9 +124,13 @@ var (
 var table = []row{
 	{code: Unbound, label: "unbound", title: "no node binds %s", person: true},
 	{code: Mismatch, label: "nondeterministic", person: true, advice: []Advice{
-		{Text: "Run the release that started it on at least one {host}. It continues there at once, unless a canary or a withdrawal keeps it from that release"},
+		{Text: "Run the release that recorded its last steps{earlier} on at least one {host}. It continues there at once, unless a canary or a withdrawal keeps it from that release"},
 		{Text: "Then deploy your change so that only new runs get it, with a patch (o.Patched in Go) or a new version; see {recipe}"},
 		{"Write a test that fails until the code fits", "repro"},
+	}},
+	{code: PanickedInReplay, within: Mismatch, person: true, advice: []Advice{
+		{Text: "Run a repaired release, or the one that recorded its last steps{earlier}, on at least one {host}. It continues there at once, unless a canary or a withdrawal keeps it from that release"},
+		{"Write a test that fails until the code is repaired", "repro"},
 	}},
 	{code: OtherOrder, within: Mismatch, person: true, advice: []Advice{
 		{"If the code ranges over a map, sort the keys. For this run, let it first visit the keys that its history has, in that order", "history"},

@@ -123,7 +123,7 @@ func Ways(given history.Change, run history.InstanceID, p *history.Plan) (all []
 		}
 	}
 	for _, u := range []history.Undone{history.RedoUndone, history.KeepUndone} {
-		if p.Has(history.ObjectionUndone) && given.Undone.Choice() != u && given.Undone.Choice() != history.KeepUndone {
+		if p.Has(history.ObjectionUndone) && given.Undone.Choice() != u && given.Undone.Choice() != history.KeepUndone && (u == history.KeepUndone || !p.KeepOnly) {
 			add(fmt.Sprintf("and %s undone steps", u), UndoneText(u), g, u)
 		}
 	}

@@ -57,7 +57,7 @@ func (s *Node) Flags(f *pflag.FlagSet) {
 	f.DurationVar(&s.node.WorkerStepTimeout, "worker-step-timeout", 0, "how long a worker may take for a turn of an orchestration; 0: 30s")
 	f.DurationVar(&s.node.WorkerActivityTimeout, "worker-activity-timeout", 0, "how long a worker may take for an activity; 0: 1h")
 	f.DurationVar(&s.node.WorkerOperationTimeout, "worker-operation-timeout", 0, "how long a worker may take for an operation of an entity; 0: 10m, or ten times --worker-step-timeout if that is longer")
-	f.DurationVar(&s.node.OperationWait, "operation-wait", 0, "how long an operation of an entity waits while no Go program binds it; 0: 10m; negative: it fails at once")
+	f.DurationVar(&s.node.OperationWait, "operation-wait", 0, "how long an operation of an entity waits while no Go, TypeScript or Python program binds it; 0: 10m; negative: it fails at once")
 	f.DurationVar(&s.node.WorkerActivityGrace, "worker-activity-grace", 0, "how long a worker may still finish an activity after it has disconnected; at least 30s, except with --dev. A node that stops waits as long for workers")
 	f.StringVar(&s.node.Zone, "zone", "", "`name` of what this node can fail together with, such as eu-west-1a; replicas are spread over zones")
 	f.StringToStringVar(&s.node.Labels, "label", nil, "`key=value` label, by which activities can choose their nodes; repeatable")

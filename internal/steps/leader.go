@@ -109,7 +109,7 @@ func step(ctx context.Context, call Call, method string, r *Request, past *contr
 		return a, errors.New("the host asks for the history that it was sent")
 	case a.Unfit != nil:
 		u := a.Unfit
-		return a, &history.NondeterminismError{EventIndex: u.EventIndex, Recorded: bounded(u.Recorded), Decided: bounded(u.Decided), Site: bounded(u.Site), OtherOrder: u.OtherOrder}
+		return a, &history.NondeterminismError{EventIndex: u.EventIndex, Recorded: bounded(u.Recorded), Decided: bounded(u.Decided), Site: bounded(u.Site), OtherOrder: u.OtherOrder, Panic: bounded(u.Panic)}
 	case a.TooLong > 0:
 		return a, &TooLongError{a.TooLong, a.Carries}
 	}

@@ -522,6 +522,8 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 		p.Recorded, p.Decided, p.Site = reason.BriefStep(unfit.Recorded), reason.BriefStep(unfit.Decided), unfit.Site
 		if unfit.OtherOrder {
 			p.Why = reason.OtherOrder.With()
+		} else if unfit.Panic != "" {
+			p.Why = reason.PanickedInReplay.With()
 		}
 		return ep.parking.parkAfter(j, p)
 	case errors.Is(j.err, partition.ErrUnsupported):

@@ -227,7 +227,7 @@ func parkedText(r *partition.Record) string {
 	if p.Why.Code == reason.OtherOrder {
 		return p.Reason + "\n" + history.WaysOutOfOrder
 	}
-	if p.Cause == partition.Nondeterministic && r.Worker == nil && !history.InstanceID(p.Name).IsEntity() {
+	if p.Cause == partition.Nondeterministic && p.Why.Code != reason.PanickedInReplay && r.Worker == nil && !history.InstanceID(p.Name).IsEntity() {
 		return p.Reason + "\n" + history.WaysOut
 	}
 	return p.Reason

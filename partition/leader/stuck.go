@@ -129,7 +129,7 @@ func (ep *episodes) parkBehind(in *loadedInstance) error {
 	}
 	p := partition.Parked{Cause: partition.Stuck, Name: in.record.Name, Version: in.record.Version}
 	ep.waitBehind(code, p)
-	p.Reason = fmt.Sprintf("it did not run, because too many other episodes of %q do not yield; it continues when they do, or with other code; the log of the node that runs them has the stacks", p.Name)
+	p.Reason = fmt.Sprintf("it did not run, because too many other episodes of %q do not yield; it continues when they do, or with other code; for Go code, the log of the node or worker that runs them has the stacks", p.Name)
 	return ep.parking.parkAs(in, p, nil)
 }
 
@@ -276,7 +276,7 @@ func (ep *episodes) noteHanging(j *job) error {
 	if name, asked := j.asked.Get(); asked {
 		ep.noteRanBy(in, name)
 	}
-	reason := fmt.Sprintf("an episode did not yield within %s; the code loops, or waits for something outside Reprise; the log of the node that ran it has the stack", ep.cfg.Limits.Stuck)
+	reason := fmt.Sprintf("an episode did not yield within %s; the code loops, or waits for something outside Reprise; for Go code, the log of the node or worker that ran it has the stack", ep.cfg.Limits.Stuck)
 	if err := ep.parking.park(in, partition.Stuck, reason, []string{didNotYield}); err != nil {
 		return err
 	}

@@ -82,7 +82,7 @@ func (b *writeBatch) errorOf(verdict contract.WriteVerdict) error {
 // the batch's refusal.
 func (sw *streamWrites) storeByToken(b *writeBatch, a *attempt, w history.StreamWrite) (_ partition.WriteOutcome, err error) {
 	if sw.cfg.RunsInGo != nil && sw.cfg.RunsInGo(a.id) { // its buffer counts the items, and would skip its own
-		b.refusal = fmt.Errorf("%w: the activity runs in Go; it writes with Stream.Write, not with its token", api.ErrInvalid)
+		b.refusal = fmt.Errorf("%w: the activity runs in Go, TypeScript or Python; it writes to the stream itself, not with its token", api.ErrInvalid)
 		return partition.Refused, nil
 	}
 	w.First, err = partition.FirstInStream(&sw.state, a.instance.addr, a.instance.record, a.row, a.id.Fence, w)

@@ -49,6 +49,7 @@ type RestoreConfig struct {
 // Source is explained at RestoreSource of package cluster.
 type Source struct {
 	Cluster     string
+	Time        time.Time
 	FormatLevel int
 	Partitions  []Partition
 	Settings    []byte
@@ -138,7 +139,7 @@ func (r *restore) plan() (err error) {
 		return fmt.Errorf("%w: node %s was removed and revoked before this backup; choose another name", local.ErrConfig, r.Name)
 	}
 	if !r.StillFrozen {
-		r.layout.Restored = r.Now().UTC()
+		r.layout.Restored, r.layout.LostSince = r.Now().UTC(), r.source.Time.UTC()
 	}
 	r.releases = settings.EntityReleases
 	// Somebody may restore the backup because the deletion was a mistake, and nobody could stop it.

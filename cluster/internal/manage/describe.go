@@ -70,7 +70,7 @@ func (ad *Admin) describeWithInfo(ctx context.Context) (api.Cluster, map[peer.No
 	}
 	members := ad.members.Members()
 	told := ad.askAll(ctx)
-	d := api.Cluster{ID: l.Cluster, Layout: l.Version, Self: string(ad.self), FormatLevel: l.FormatLevel, LastBackup: l.LastBackup.UTC(), Paused: l.Paused}
+	d := api.Cluster{ID: l.Cluster, Layout: l.Version, Self: string(ad.self), FormatLevel: l.FormatLevel, LastBackup: l.LastBackup.UTC(), Paused: l.Paused, LostSince: l.LostSince}
 	d.Freezing, d.Frozen = l.Freeze.Stage.Freezing(), l.Freeze.Stage == freeze.Frozen
 	for _, node := range l.Nodes {
 		described := describeNode(node, members, told[node.Name])

@@ -67,7 +67,7 @@ func (hs *Hubs) checkRelease(ctx context.Context, hub history.TaskHub, name stri
 			return err
 		}
 	}
-	others := "no Go worker is connected"
+	others := "no Go, TypeScript or Python worker is connected"
 	if slices.Sort(connected); len(connected) > 0 {
 		others = fmt.Sprintf("the workers have the releases %q", slices.Compact(connected))
 	}

@@ -220,7 +220,7 @@ func TestWhy(t *testing.T) {
 			q.deploy("wrong")
 			q.proceed("it")
 			time.Sleep(time.Second)
-		}, "it:code/mismatch", "the code does: #1 TimerCreated", "the release that started it on at least one node", func(q *inquiry) {
+		}, "it:code/mismatch", "the code does: #1 TimerCreated", "the release that recorded its last steps", func(q *inquiry) {
 			q.crash("c")
 			q.program = "first"
 			q.start("c", 3)

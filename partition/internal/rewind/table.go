@@ -10,6 +10,7 @@ import (
 // Table returns the plan for people and tools. refusal may be nil. The plan must have been settled.
 func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	t := &history.Plan{Guarded: w.Action == "", Stage: history.PlanProposed, Point: w.point, Objections: ObjectionsOf(refusal)}
+	t.KeepOnly = t.Has(history.ObjectionUndone) && !w.mayRedoUndone()
 	t.Stops = t.Guarded && !w.Past.End.Status.Ended()
 	_, askedToEnd := w.Past.failures() // a fork goes back no further than to where it began
 	t.Uncancels = w.Uncancels || w.point == history.PointEnded && askedToEnd >= w.Cut

@@ -79,6 +79,12 @@ func RefuseUndone(all []*Undo, choice history.Undone) error {
 		history.UndoneText(UndoneSteps("", all)))
 }
 
+// mayRedoUndone reports whether all undone steps can run again.
+func (w *Plan) mayRedoUndone() bool {
+	isBeforeFork := func(u *Undo) bool { return w.Action == "" && w.Past.RowOf(u.Tries[0]) < w.Past.forkedIn }
+	return RefuseUndone(w.Undone, history.RedoUndone) == nil && !slices.ContainsFunc(w.Undone, isBeforeFork)
+}
+
 // UndoneSteps returns the first [history.MaxReruns] steps.
 func UndoneSteps(of history.InstanceID, all []*Undo) (steps []history.UndoneStep) {
 	for _, u := range all[:min(len(all), history.MaxReruns)] {

@@ -35,6 +35,7 @@ func (t *rewoundTree) addUnplanned(f api.Forecast) {
 		t.refuse(why+"; give the position of an event instead of a step", history.ObjectionFrom)
 	case t.choice.Choice() != history.KeepUndone:
 		t.refuse(why+", so a saga may have undone steps; check the effects by hand and use --undone keep", history.ObjectionUndone)
+		t.plan.KeepOnly = true
 	default:
 		t.out.Events, _ = strconv.ParseInt(t.guard.From, 10, 64) // the change is valid
 	}

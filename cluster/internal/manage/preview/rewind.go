@@ -312,6 +312,7 @@ func (t *rewoundTree) guardSagaAbove(ctx context.Context, in api.Instance) {
 		t.out.Undone = []history.UndoneStep{{Instance: parent, Step: history.UnknownSteps}}
 		t.refuse(fmt.Sprintf("it is a part of %q, and a saga above it may have undone steps, or still may; "+
 			"check that their effects are in force; then use --undone keep", parent), history.ObjectionUndone)
+		t.plan.KeepOnly = true
 	}
 }
 

@@ -77,6 +77,10 @@ func withShortRefusal(p history.Preview, refusal string) history.Preview {
 		s.addIf(!strings.Contains(clause, " --"), "%s", Sentences(clause))
 	}
 	for _, o := range p.Plan.Objections {
+		if o == history.ObjectionUndone && p.Plan.KeepOnly {
+			s.add("The undone steps cannot be redone.")
+			continue
+		}
 		s.addIf(len(s) == 0 || o == history.ObjectionRepeats || o == history.ObjectionUndone, "%s", rewindways.ObjectionText(o))
 	}
 	p.ShortRefusal = strings.Join(s, " ")

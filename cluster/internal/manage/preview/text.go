@@ -169,9 +169,9 @@ func (s *consequences) ofRaise(f api.Forecast, c history.Change) {
 	}
 	s.ifHeld(f.Instance, "the event")
 	if c.Data == nil {
-		s.add("If the event has no data, Go code that expects data skips it.")
+		s.add("If the event has no data, code that expects data skips it.")
 	}
-	s.add("Go code skips data of the wrong type; other code may fail. A rewind does not take the event back.")
+	s.add("Code skips data of the wrong type, but may fail with Microsoft's SDKs. A rewind does not take the event back.")
 }
 
 func (s *consequences) ofRetry(f api.Forecast) {

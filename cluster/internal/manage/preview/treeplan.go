@@ -29,6 +29,7 @@ func (p *treePlan) addChild(child *history.Plan) {
 		p.Steps = append(p.Steps, s)
 	}
 	p.MoreSteps += child.MoreSteps
+	p.KeepOnly = p.KeepOnly || child.KeepOnly
 	if len(p.Steps) > 20*history.MaxPlannedSteps { // until then, [treePlan.correct] finds the steps of all children
 		stepnames.Shorten(&p.Plan)
 	}

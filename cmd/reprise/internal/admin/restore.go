@@ -27,8 +27,9 @@ Then start that node, and let the others join it with empty directories.
 The new cluster is paused: you can look at it, but it runs nothing. Stop the old cluster, or both
 would do the same work, and then run "reprise cluster resume".
 
-It continues from the moment of the backup. Activities that ran then, run again. What happened
-later is lost, except for the requests that an outbox delivers again.
+It continues from the moment of the backup. Activities that ran then, run again. Starts, events,
+updates and signals that were acknowledged later are lost, unless an outbox delivers them again.
+"reprise cluster resume --help" says what to do about that.
 
 After "reprise cluster freeze", a backup has everything. If the old cluster was never thawed, and
 no other has run from this backup, add --still-frozen. The new cluster then repeats nothing.
@@ -97,7 +98,8 @@ func restore(ctx context.Context, p *cli.Program, store backup.Store, id string,
 		p.Note("the backup is of a frozen cluster; if no cluster has done its work since, restore again with --still-frozen, or waiting AtMostOnce activities fail and completion tokens are refused")
 	}
 	if !to.StillFrozen {
-		p.Note("runs in other languages, and those that began below format level 8, get other idempotency keys if they now take another path; compare such runs with your services")
+		p.Note("runs on Microsoft's SDKs, and those that began below format level 8, get other idempotency keys if they now take another path; compare such runs with your services")
+		cli.Printf(p.Stderr, "%s\n", lostMessages(b.Time, !to.Resume))
 	}
 	if !b.Frozen && made.Partitions != b.Partitions {
 		p.Note("the cluster was not frozen for this backup, so what it did after %s is lost or runs again; if it still works, freeze it and back it up first", writtenAt(b.Time))

@@ -41,6 +41,9 @@ func Misspelt(cmd *cobra.Command, err error) string {
 			return "--" + typed
 		}
 	}
+	if meant := map[string]string{"input": "data", "data": "input"}[typed]; slices.Contains(names, meant) {
+		return "--" + meant
+	}
 	if meant := Meant(typed, names); meant != "" {
 		return "--" + meant
 	}

@@ -23,7 +23,7 @@ func RaiseCommand(p *cli.Program) *cobra.Command {
 waits for it. If the instance has ended, the command fails with exit code 5. To start
 the run if none is open, use "reprise start --raise".
 
-Go code skips an event whose data is missing, or does not fit its type.`,
+Code skips an event whose data is missing, or does not fit its type. Microsoft's SDKs do not.`,
 		Args: m.orID(cli.IDAndName(cli.OneID, "an instance ID and the name of an event"), oneEvent),
 	}
 	t.Flags(cmd)
@@ -40,7 +40,7 @@ Go code skips an event whose data is missing, or does not fit its type.`,
 				return cli.Usage("--message-id is for one instance; it does not go with filters")
 			}
 			if payload == nil {
-				p.Note("the event has no data; Go code that expects data skips it; see --data")
+				p.Note("the event has no data; code that expects data skips it; see --data")
 			}
 			return m.change(ctx, p, c, &t, client.Change{Action: history.Raise, Event: args[0], Data: history.JSONPayload(payload)})
 		}

@@ -80,7 +80,7 @@ func ResolveCommand(p *cli.Program) *cobra.Command {
 TASK is the activity's number, which "reprise history" prints after #. The activity may
 run, or wait for anything. An attempt that runs is canceled, and its result is ignored.
 A failure is final: there is no other attempt. The call is refused (exit code 5) if the
-activity has ended. If the result does not fit its Go type, the step waits for another one,
+activity has ended. If the result does not fit its type, the step waits for another one,
 and "reprise why" says so.
 
 With the ID of an entity and no TASK, it does the same with the next operation of an

@@ -59,7 +59,7 @@ var notInNames = regexp.MustCompile(`[^A-Za-z0-9]+`)
 func newReproTest(in client.Instance, dir, registry string) (reproTest, error) {
 	pkg, err := build.ImportDir(dir, 0)
 	if err != nil {
-		return reproTest{}, fmt.Errorf("%w; name the Go package of the orchestrator with --dir", err)
+		return reproTest{}, fmt.Errorf("%w; name the Go package of the orchestrator with --dir; for code in another language, use \"reprise history\" instead", err)
 	}
 	stem := cmp.Or(strings.Trim(notInNames.ReplaceAllString(string(in.ID), "_"), "_"), "instance")
 	test := reproTest{Instance: in, Package: pkg.Name, Stem: stem[:min(len(stem), 200)], Registry: registry}

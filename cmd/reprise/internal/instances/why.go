@@ -40,7 +40,7 @@ For a run that has failed or needs a decision, it shows the plan of the rewind.`
 			text += cli.Sprintf("%s\n", cli.Indented(sentence, "  "))
 		}
 		if plan := answer.Plan; plan != nil && plan.Stage == history.PlanProposed && len(plan.Steps) > 0 {
-			text += "\nThis is the plan of a rewind without choices. A choice such as --undone redo changes it; add --dry-run to see how."
+			text += "\nThis is the plan of a rewind without choices. A choice changes it; add --dry-run to see how."
 		}
 		if text += planText(history.InstanceID(args[0]), answer.Plan); len(answer.Advice) > 0 {
 			text += "\nWhat to do:\n"
