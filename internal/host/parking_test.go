@@ -140,6 +140,11 @@ func TestAHandleIsOnlyForItsRun(t *testing.T) {
 	s.answerAll(func(f frame) []frame { return []frame{returnOf(string(f.body)), idleFrame} })
 	first := s.ask("start", `{"name": "main", "id": "a", "handle": true}`, "1").value()
 	s.ask("result", first, "").gives("1")
+	for _, start := range []string{`{"name": "main", "id": "a"}`, `{"name": "main", "id": "a", "once": true, "event": "e"}`} {
+		if f := s.ask("start", start, "2").fails("exists"); strings.Contains(f.Message, "client.") || !strings.Contains(f.Message, "replaceCompleted") {
+			t.Errorf("the advice is not for a guest: %s", f.Message)
+		}
+	}
 	s.ask("start", `{"name": "main", "id": "a", "replaceCompleted": true}`, "2").value()
 	s.ask("result", `{"id": "a"}`, "").gives("2")
 	s.ask("result", first, "").fails("replaced")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 
 	"github.com/reprise-run/reprise"
@@ -196,6 +197,9 @@ func callFailure(err error) *failure {
 		f.Status = ended.Instance.Status.String()
 		return f
 	}
+	if errors.Is(err, client.ErrExists) {
+		f.Message = inGuestTerms.Replace(f.Message)
+	}
 	code := api.CodeOf(err)
 	_, ofCode := errors.AsType[*reprise.RemoteError](err) // a query, an update or an operation has failed
 	switch {
@@ -217,3 +221,13 @@ func callFailure(err error) *failure {
 	f.Codes = append(f.Codes, string(code))
 	return f
 }
+
+// inGuestTerms rewords the Go client's advice for an ID that is taken. A guest can replace only a completed run.
+var inGuestTerms = strings.NewReplacer(
+	"client.StartOnce", "the option once",
+	"Client.Rewind", `"reprise rewind"`,
+	"client.ReplaceExisting(history.Completed)", "the option replaceCompleted (in Python, replace_completed)",
+	"client.ReplaceExisting(history.Canceled)", `"reprise start --replace Canceled"`,
+	"client.ReplaceExisting(history.Terminated)", `"reprise start --replace Terminated"`,
+	"client.ReplaceExisting", "replaceCompleted (in Python, replace_completed), once it has completed,",
+)
