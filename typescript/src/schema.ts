@@ -130,8 +130,10 @@ export class Codec<S extends MaybeSchema> {
     // Outside of an input, a dropped field counts only if its object has kept nothing.
     const lost = droppedFields(raw, verdict.value, "", []).find(({ object, key, keptNothing }) =>
       object[key] !== null && (keptNothing || (this.#role === "input" && !isEmpty(object[key]))));
-    if (lost) throw this.#unfit(`the schema lacks the field ${lost.path}`);
-    return verdict.value;
+    if (!lost) return verdict.value;
+    const missing = this.#unknownFields(raw, verdict.value).find(({ path }) => path === lost.path)?.missing;
+    const advice = missing === undefined ? "" : `, and the value lacks ${missing}; if that is its new name, keep the old one`;
+    throw this.#unfit(`the schema lacks the field ${lost.path}${advice}`);
   }
 
   /** Throws if the defaults and transforms of the schema give another result in a replay, or at the next hop. */

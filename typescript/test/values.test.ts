@@ -25,7 +25,8 @@ test("an input loses no field, and a message needs a known one", () => {
   assert.deepEqual(inputOf(schema).decode({ lines: [], note: null }), { lines: [] });
   const { data } = new ExternalEvent("e", { data: schema });
   assert.deepEqual(data.decode({ lines: [], extra: 1 }), { lines: [] });
-  assert.throws(() => data.decode({ line: [] }), /lacks the field line/);
+  assert.throws(() => data.decode({ line: [] }), /lacks the field line, and the value lacks lines; if that is its new name, keep/);
+  assert.throws(() => inputOf(z.object({ a: z.number(), after: z.number().default(0) })).decode({ a: 1, last: 9 }), /lacks after; if that/);
 });
 
 test("no schema means no value", () => {
