@@ -124,6 +124,44 @@ class Aliased(pydantic.BaseModel):
     parts: "dict[str, list[Aliased]] | None" = None
 
 
+@dataclass
+class Gift(Order):
+    pass
+
+
+@dataclass
+class Counted:
+    counts: dict[int, int]
+
+    def __post_init__(self) -> None: ...
+
+
+class Doc(pydantic.BaseModel):
+    name: str
+
+
+class Pdf(Doc):
+    pages: int = 0
+
+
+class Scan(Doc):
+    pass
+
+
+class Size(enum.StrEnum):
+    BIG = "big"
+
+
+@dataclass
+class Yes:
+    kind: Literal["yes"] = "yes"
+
+
+@dataclass
+class No:
+    kind: Literal["no"] = "no"
+
+
 UserID = NewType("UserID", int)
 
 
@@ -149,6 +187,7 @@ UserID = NewType("UserID", int)
         (Tree, Tree([Tree()]), '{"children":[{"children":[]}]}'),
         (Renamed, Renamed(1), '{"amount":1}'),
         (Row, {"id": 1}, '{"id":1}'),
+        (Counted, Counted({1: 2}), '{"counts":{"1":2}}'),
         (Trimmed, Trimmed(" a"), '{"name":"a"}'),
         (Discounted, Discounted(), "{}"),
         (
@@ -214,7 +253,9 @@ def test_extra_and_missing_fields_that_fit(hint: Any, stored: str, how: Reading,
         (Order, '{"cents":null}', RESULT, "lacks the field"),
         (Order, '{"customer":"a","cent":1}', RESULT, "unknown field 'cent', and lacks 'cents'"),
         (Tree, '{"x":1}', RESULT, "unknown field 'x'"),
-        (Cart, '{"order":{"customer":"a","cents":1,"x":1}}', INPUT, "order: the field 'x' would be lost"),
+        (Cart, '{"order":{"customer":"a","cents":1,"x":1}}', INPUT, "order: .*'x', and lacks 'note'.*Named.*ignore"),
+        (Tree, '{"kids":[{}]}', INPUT, "lacks 'children'; if you have renamed it, keep the stored name"),
+        (Renamed, '{"amount":1,"x":1}', INPUT, "the field 'x' would be lost"),
         (Painted, '{"name":"a"}', RESULT, "lacks the field 'color'"),
         (Order, '{"customer":"a"}', INPUT, "lacks the field 'cents'"),
         (Order, '{"customer":"a","cents":null}', INPUT, "lacks the field 'cents'"),
@@ -223,7 +264,8 @@ def test_extra_and_missing_fields_that_fit(hint: Any, stored: str, how: Reading,
         (list[Numbered], "[{}]", replayed(RESULT), "id: Numbered gets another value"),
         (Prepared, '{"at":"2030-01-02T00:00:00Z","flags":["false",2]}', RESULT, "another type"),
         (Line, '{"price":1,"paid":"false"}', RESULT, "paid: Input should be a valid boolean"),
-        (Invoice, '{"lines":[{"price":1,"x":1}]}', INPUT, "'x' would be lost"),
+        (Invoice, '{"lines":[{"price":1,"paid":true,"x":1}]}', INPUT, "'x' would be lost"),
+        (Invoice, '{"lines":[{"price":1,"x":1}]}', INPUT, "'x', and lacks 'paid'; if you have renamed it"),
     ],
 )
 def test_a_stored_value_that_does_not_fit(hint: Any, stored: str, how: Reading, reason: str) -> None:
@@ -283,6 +325,11 @@ def _loop() -> list[Any]:
         (list[str], "ab", "expected a list"),
         (Order, Order("a", "1"), "cents: expected int"),  # type: ignore[arg-type]
         (Order, Rush("a", 1), "no field 'hours'"),
+        (list[Order], [Gift("a", 1)], r"\[0\]: this Gift would arrive as Order"),
+        (Doc, Scan(name="a"), "this Scan would arrive as Doc"),
+        (reprise.Page[str, int], reprise.Page(["a", "\udcff"]), r"items\[1\]: the text is not UTF-8"),
+        (list[Doc], [Doc.model_construct(name="\udcff")], r"\[0\].name: the text is not UTF-8"),
+        (Aliased, Aliased.model_construct(parts={"\udcff": []}), "the text is not UTF-8"),
         (Row, {"id": 1, "x": 2}, "no field 'x'"),
         (Row, {}, "id: it is missing"),
         (Line, Line(price=math.nan), "not a number"),
@@ -295,6 +342,108 @@ def _loop() -> list[Any]:
 def test_a_value_that_cannot_be_stored(hint: Any, value: Any, reason: str) -> None:
     with pytest.raises(reprise.Unfit, match=reason):
         shape_of(hint).dump(value)
+
+
+def _in_model(hint: Any, value: Any) -> tuple[Any, Any]:
+    model = pydantic.create_model("Holder", field=(dict[str, list[hint]], ...))
+    return model, model(field={"k": [value]})
+
+
+DAY = date(2030, 1, 2)
+
+
+@pytest.mark.parametrize(
+    ("hint", "value"),
+    [
+        (date | str, "2030-01-02"),
+        (bytes | str, "YWJj"),
+        (Color | str, "red"),
+        (int | timedelta, timedelta(seconds=1)),
+        (list[int] | tuple[int, ...], (1,)),
+        (list[str] | list[date], [DAY]),
+        (dict[str, int] | dict[int, int], {1: 1}),
+        (dict[str, int] | Renamed, Renamed(1)),
+        (Rush | Order, Order("a", 1)),
+        (Pdf | Doc, Doc(name="a")),
+        (Any | Order, Order("a", 1)),
+    ],
+)
+def test_a_union_refuses_a_value_that_another_member_would_read(hint: Any, value: Any) -> None:
+    with pytest.raises(reprise.Unfit, match=r"\[0\]: .* would arrive as .*Literal"):
+        shape_of(list[hint]).dump([value])
+
+
+@pytest.mark.parametrize(
+    ("hint", "value"),
+    [
+        (Doc | Scan, Scan(name="a")),
+        (Order | Gift, Gift("a", 1)),
+        (str | bytes, b"abc"),
+        (str | date, DAY),
+        (str | Size, Size.BIG),
+    ],
+)
+def test_a_member_that_never_arrives_is_refused(hint: Any, value: Any) -> None:
+    with pytest.raises(TypeError, match=r"each .* would arrive as .*Literal"):
+        shape_of(list[hint | None])
+    model, holder = _in_model(hint, value)
+    with pytest.raises(reprise.Unfit, match=r"field.k.0: .* would arrive as"):
+        shape_of(model).dump(holder)
+
+
+@pytest.mark.parametrize(
+    ("hint", "value"),
+    [
+        (Doc, Pdf(name="a", pages=3)),
+        (Doc | None, Scan(name="a")),
+        (Order, Rush("a", 1)),
+        (list[int] | tuple[int, ...], (1,)),
+        (dict[str | int, int], {1: 1}),
+    ],
+)
+def test_a_model_refuses_a_part_that_would_change_its_class(hint: Any, value: Any) -> None:
+    model, holder = _in_model(hint, value)
+    with pytest.raises(reprise.Unfit, match=r"field.k.0: .* would arrive as"):
+        shape_of(model).dump(holder)
+
+
+@pytest.mark.parametrize(
+    ("hint", "value"),
+    [
+        (int | float, 1.0),
+        (float | int, 1),
+        (int | bool, True),
+        (date | str, "soon"),
+        (date | datetime, datetime(2030, 1, 2, 3, tzinfo=UTC)),
+        (Size | str, "big"),
+        (str | Literal["a"], "a"),
+        (list[int] | list[str], []),
+        (Doc | Pdf, Pdf(name="a")),
+        (Doc | Pdf, Doc(name="a")),
+        (Yes | No, No()),
+        (Doc | dict[str, Any], {"a": [1]}),
+    ],
+)
+def test_a_harmless_union_works(hint: Any, value: Any) -> None:
+    for each, sent in (hint, value), _in_model(hint, value):
+        assert shape_of(each).load(shape_of(each).dump(sent), INPUT) == sent
+
+
+def test_an_answer_that_cannot_be_stored_is_named_and_not_retried() -> None:
+    @dataclass
+    class Unreadable(reprise.Error, code="unreadable_file"):
+        path: str
+
+    attempts = []
+
+    @reprise.activity("read")
+    def read() -> None:
+        attempts.append(1)
+        raise Unreadable("\udcff")
+
+    with Environment([read]) as env, pytest.raises(reprise.CallError, match=r"'unreadable_file'.*path: .*not UTF-8"):
+        env.execute(read.job())
+    assert attempts == [1]
 
 
 def test_a_time_in_the_future_cannot_be_stored() -> None:

@@ -245,7 +245,7 @@ class Attempts:
             else:
                 frame = pack(header | {"err": _failure(a, error)})
         except Exception as e:
-            if error is None:  # the work is done, so it must not run again
+            if error is None or isinstance(e, Unfit):  # it has given its answer, so it must not run again
                 frame = pack(header | {"err": unfit(Unfit(str(e))), "kind": "result"})
             else:
                 frame = pack(header | {"err": {"message": describe(e), "stack": stack_of(e), "bug": True}})

@@ -262,10 +262,12 @@ def _link(error: BaseException, run: int) -> Failure:
     if error.code:
         failure["code"] = error.code
         if (record := _record(cast(type, type(error)))).fields:
-            failure["data"] = record.write(
-                {f.name: getattr(error, f.name) for f in record.fields if hasattr(error, f.name)}
-            )
-            to_json(failure["data"])
+            fields = {f.name: getattr(error, f.name) for f in record.fields if hasattr(error, f.name)}
+            try:
+                failure["data"] = record.write(fields)
+                to_json(failure["data"])
+            except Unfit as e:
+                raise Unfit(f"the error {error.code!r} ({describe(error)}) cannot be stored: {e}") from None
     if isinstance(error, NonRetryable):
         failure["nonRetryable"] = True
     return failure | error._marks if isinstance(error, RetryAfter) else failure

@@ -17,7 +17,8 @@ class Unfit(ValueError):
         self.path = ""
 
     def at(self, step: str | int) -> "Unfit":
-        self.path = (f"[{step}]" if isinstance(step, int) else f".{step}") + self.path
+        name = f"[{step}]" if isinstance(step, int) else f".{step}"
+        self.path = name.encode(errors="backslashreplace").decode() + self.path
         return self
 
     def __str__(self) -> str:
@@ -64,14 +65,15 @@ class Reading:
             counted = []
         if counted and missing:
             raise Unfit(f"it has the unknown field {counted[0]!r}, and lacks {missing[0]!r}")
+        lost = [k for k in counted if not _empty(data[k])]
+        if lost and absent and (self.own or self.whole):
+            raise Unfit(
+                f"it has the unknown field {lost[0]!r}, and lacks {' and '.join(map(repr, absent[:3]))}; if you have "
+                f"renamed it, keep the stored name with reprise.Named({lost[0]!r}) or Pydantic's alias; only if the "
+                f"stored value may be lost, give its class @reprise.ignore({lost[0]!r})"
+            )
         if counted and (self.exact or (has_fields and len(extra) == len(data))):
             raise Unfit(f"it has the unknown field {counted[0]!r}")
-        lost = [k for k in counted if not _empty(data[k])]
-        if lost and self.own and absent:
-            raise Unfit(
-                f"it has the unknown field {lost[0]!r}, and lacks {absent[0]!r}; if that is its new name, keep the "
-                f"stored name; if it may be dropped, give its class @reprise.ignore({lost[0]!r})"
-            )
         if lost and self.whole:
             raise Unfit(f"the field {lost[0]!r} would be lost; add it to the type, or list it in @reprise.ignore")
         if missing:
@@ -91,6 +93,23 @@ def replayed(how: Reading) -> Reading:
 def changes(cls: type, field: str) -> Unfit:
     advice = "a validator, __post_init__ or exclude must keep a value that is stored and read again"
     return Unfit(f"{cls.__name__} would arrive with another value here; {advice}").at(field)
+
+
+TELL_APART = 'tell the members of a union apart with a field such as kind: Literal["a"] = "a", each in its own class'
+
+
+def becomes(sent: Any, got: Any) -> Unfit:
+    """Is the error for a value that a union would read with another member."""
+    if type(sent) is type(got):
+        return Unfit(f"a part of this {type(sent).__name__} would arrive as another type; {TELL_APART}")
+    return Unfit(f"this {type(sent).__name__} would arrive as {type(got).__name__}; {TELL_APART}")
+
+
+def subclass(value: Any, cls: type, lost: Collection[str]) -> Unfit:
+    """Is the error for an instance of a subclass of `cls`, which has the `lost` fields in addition."""
+    what = f"this {type(value).__name__} would arrive as {cls.__name__}"
+    what += f", which has no field {min(lost)!r}" if lost else ""
+    return Unfit(f"{what}; declare a union of the classes, and {TELL_APART}")
 
 
 def varies(cls: type, field: str) -> Unfit:

@@ -1,13 +1,16 @@
 """Converts the models of Pydantic, without importing it."""
 
 import contextlib
+import dataclasses
 import functools
 import sys
+import types
+import typing
 from collections.abc import Iterator, Mapping
-from typing import Any, get_args
+from typing import Any, Literal, get_args, get_origin
 
-from ._fields import RESULT, Reading, Unfit, changes, varies
-from ._shapes import Shape, finite, to_json, wrong
+from ._fields import RESULT, Reading, Unfit, becomes, changes, subclass, varies
+from ._shapes import Shape, check_texts, finite, to_json, wrong
 
 # The keys in a schema of Pydantic with which a value may not come back as it was written.
 _HOOKS: tuple[str, ...]
@@ -20,8 +23,22 @@ class ModelShape(Shape):
 
     def __init__(self, cls: Any) -> None:
         self.cls = cls
-        if cls.__pydantic_complete__:
+        if not cls.__pydantic_root_model__ and cls.__pydantic_complete__ and not self._has_code:
+            self.kinds = (dict,)
+            fields = {n: (f.annotation, f.alias, f.metadata, f.is_required()) for n, f in cls.model_fields.items()}
+            self.layout = (cls.model_config, fields)
+            if cls.model_config.get("extra") != "allow" and not cls.model_computed_fields:
+                self.names = {name.lower() for n, f in cls.model_fields.items() for name in (n, f.alias or n)}
+                self.needs = {(f.alias or n).lower() for n, f in cls.model_fields.items() if f.is_required()}
+        elif cls.__pydantic_complete__:
             self._schemas  # noqa: B018  # it refuses a type early, if it can
+
+    def tags(self) -> dict[str, set[Any]]:
+        fields = self.cls.model_fields if self.layout else {}
+        choices = {
+            f.alias or n: get_args(f.annotation) for n, f in fields.items() if get_origin(f.annotation) is Literal
+        }
+        return {name: set(values) for name, values in choices.items() if all(type(v) is str for v in values)}
 
     @functools.cached_property
     def _schemas(self) -> list[Mapping[str, Any]]:
@@ -39,6 +56,23 @@ class ModelShape(Shape):
         return any(part.get(key) for part in parts for key in _HOOKS) or self._renames
 
     @functools.cached_property
+    def _has_unions(self) -> bool:
+        """Is true if neither a field nor the type in JSON selects the member of a union."""
+        unions = [schema for schema in self._schemas if schema["type"] in ("union", "tagged-union")]
+        untagged = [union for union in unions if not isinstance(union.get("discriminator"), str | list)]
+        plain = ("bool", "int", "float", "str")
+        parts = [part for union in untagged for part in _dicts_in(union["choices"])]
+        keys = [part for schema in self._schemas for part in _dicts_in(schema.get("keys_schema"))]  # all become texts
+        return any(part["type"] not in plain for part in parts) or any(key["type"] == "union" for key in keys)
+
+    @functools.cached_property
+    def _nested(self) -> list[type]:
+        """The classes that its fields may hold. Pydantic writes an instance of a subclass as one of these."""
+        found = [schema["cls"] for schema in self._schemas if schema["type"] in ("model", "dataclass")]
+        recursive = any(schema["type"] == "definition-ref" for schema in self._schemas)
+        return [_origin(cls) for cls in found if recursive or cls is not self.cls]
+
+    @functools.cached_property
     def _has_factories(self) -> bool:
         return any(schema.get("default_factory") not in (None, list, dict) for schema in self._schemas)
 
@@ -52,8 +86,8 @@ class ModelShape(Shape):
         value = self._validate(data)
         _check_extra(value, data, how)
         twice = how.replayed and (self._has_code or self._has_factories)
-        if twice and (field := _difference(value, self._validate(data))) is not None:
-            raise varies(self.cls, field)
+        if twice and (found := _difference(value, self._validate(data))):
+            raise varies(self.cls, found[0])
         return value
 
     def _validate(self, data: Any) -> Any:
@@ -81,16 +115,22 @@ class ModelShape(Shape):
     def write(self, value: Any) -> Any:
         if not isinstance(value, self.cls):
             raise wrong(self.cls.__name__, value)
-        if lost := type(value).model_fields.keys() - self.cls.model_fields.keys():
-            raise Unfit(f"{self.cls.__name__} has no field {min(lost)!r}, so that would be lost")
+        if type(value) is not self.cls and _origin(type(value)) is not _origin(self.cls):
+            raise subclass(value, self.cls, _names(value) - self.cls.model_fields.keys())
         try:
             _check_survives(value.model_dump(warnings="error"))
             data = value.model_dump(mode="json", by_alias=True, round_trip=True, warnings="error")
             _leave_out_unset(data, value.model_dump(mode="json", by_alias=True, round_trip=True, exclude_unset=True))
         except ValueError as e:
             raise Unfit(str(e)) from None
-        if self._has_code and (field := _difference(value, self.read(data, RESULT))) is not None:
-            raise changes(self.cls, field)
+        doubtful = self._has_code or self._has_unions or any(map(type.__subclasses__, self._nested))
+        if doubtful and (found := _difference(value, self.read(data, RESULT))):
+            path, sent, got = found
+            if type(sent) is type(got) and self._has_code:
+                raise changes(self.cls, path)
+            if _is_record(got) and isinstance(sent, type(got)):
+                raise subclass(sent, type(got), _names(sent) - _names(got)).at(path)
+            raise (becomes(sent, got).at(path) if self._has_unions else changes(self.cls, path))
         return data
 
     def zero(self) -> Any:
@@ -169,24 +209,82 @@ def _has_same_types(data: Any, written: Any) -> bool:
     return type(data) is type(written) or {type(data), type(written)} == {int, float}
 
 
-def _difference(one: Any, other: Any) -> str | None:
-    """Returns the first field in which two values differ, or an empty text if they do as a whole."""
-    pairs: list[tuple[Any, Any, Any]]
-    if is_model(type(one)) and is_model(type(other)):
-        pairs = [(name, getattr(one, name), getattr(other, name, None)) for name in type(one).model_fields]
+def _origin(cls: type) -> type:
+    """Returns Box for Box[int], which Pydantic makes a subclass of it."""
+    return getattr(cls, "__pydantic_generic_metadata__", {}).get("origin") or cls
+
+
+def _is_record(value: Any) -> bool:
+    return is_model(type(value)) or dataclasses.is_dataclass(value)
+
+
+def _names(record: Any) -> set[str]:
+    return set(_members_by_field(record.__class__))
+
+
+@functools.cache
+def _members_by_field(cls: Any) -> dict[str, frozenset[Any]]:
+    """Returns each field of a model or a dataclass, with the classes that the unions in its type name."""
+    if is_model(cls):
+        hints = {name: field.annotation for name, field in cls.model_fields.items()}
+    else:
+        hints = {field.name: _hints(cls).get(field.name) for field in dataclasses.fields(cls)}
+    return {name: frozenset(_members(hint, False, ())) for name, hint in hints.items()}
+
+
+def _hints(cls: Any) -> dict[str, Any]:
+    with contextlib.suppress(NameError):  # Pydantic also finds local names
+        return typing.get_type_hints(cls)
+    return {}
+
+
+def _members(hint: Any, in_union: bool, outer: tuple[Any, ...]) -> Iterator[type]:
+    origin, parts = get_origin(hint) or hint, get_args(hint)
+    if origin in (typing.Union, types.UnionType):
+        in_union = in_union or len(parts) - (types.NoneType in parts) > 1
+    elif origin is Literal:
+        parts = tuple(map(type, parts))
+    elif hasattr(origin, "__required_keys__"):
+        parts += tuple(_hints(origin).values())
+    elif type(origin).__name__ == "TypeAliasType":
+        parts += (origin.__value__,)
+    elif in_union and isinstance(origin, type):
+        yield origin
+    if hint not in outer:
+        for part in parts:
+            yield from _members(part, in_union, (*outer, hint))
+
+
+def _difference(one: Any, other: Any, members: frozenset[Any] = frozenset()) -> tuple[str, Any, Any] | None:
+    """Returns the path of the first part in which two values differ, and that part of each.
+
+    An instance of one of the `members` of a union must keep its class.
+    """
+    pairs: list[tuple[Any, Any, Any, frozenset[Any]]]
+    if type(one) is type(other) and type(one) in (str, int, float, bool, types.NoneType):
+        return None if one == other else ("", one, other)
+    if _is_record(one) and _is_record(other):
+        if _origin(type(one)) is not _origin(type(other)):
+            return "", one, other
+        fields = _members_by_field(one.__class__)
+        pairs = [(name, getattr(one, name), getattr(other, name, None), inner) for name, inner in fields.items()]
+    elif type(one) in members and not isinstance(other, type(one)):
+        return "", one, other
     elif isinstance(one, dict) and isinstance(other, dict) and one.keys() == other.keys():
-        pairs = [(key, item, other[key]) for key, item in one.items()]
+        pairs = [(key, item, other[key], members) for key, item in one.items()]
     elif isinstance(one, list | tuple) and isinstance(other, list | tuple) and len(one) == len(other):
-        pairs = list(zip(range(len(one)), one, other, strict=True))
+        pairs = [(i, item, other[i], members) for i, item in enumerate(one)]
+    elif isinstance(one, dict) and any(type(key) in members and key not in other for key in one):
+        return "", one, other
     else:  # a field of the type Any comes back as plain JSON
         if one == other:
             return None
         plain = sys.modules["pydantic_core"].to_jsonable_python(one, fallback=repr)
         _leave_out_unset(plain, other)
-        return None if plain == other else ""
-    for name, a, b in pairs:
-        if (inner := _difference(a, b)) is not None:
-            return f"{name}.{inner}".rstrip(".")
+        return None if plain == other else ("", one, other)
+    for name, a, b, inner in pairs:
+        if found := _difference(a, b, inner):
+            return f"{name}.{found[0]}".rstrip("."), found[1], found[2]
     return None
 
 
@@ -214,11 +312,17 @@ def _check_extra(value: Any, data: Any, how: Reading) -> None:
 
 
 def _check_survives(value: Any) -> None:
-    """Refuses what Pydantic would write as null or as stars."""
+    """Refuses what Pydantic would write as null, as stars, or under another key."""
     if isinstance(value, float):
         finite(value)
-    elif isinstance(value, dict | list | tuple):
-        for item in value.values() if isinstance(value, dict) else value:
+    elif isinstance(value, dict):
+        for key, item in value.items():
+            if type(key) is str and not key.isascii():
+                check_texts(key)
+            if item is not None and type(item) not in (str, int, bool):
+                _check_survives(item)
+    elif isinstance(value, list | tuple):
+        for item in value:
             _check_survives(item)
     elif hasattr(value, "get_secret_value"):
         raise Unfit(f"a {type(value).__name__} would be stored as stars")

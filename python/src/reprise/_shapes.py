@@ -1,18 +1,21 @@
 """Converts simple values and collections to and from JSON, strictly."""
 
 import base64
+import contextlib
 import dataclasses
 import enum
+import functools
+import itertools
 import json
 import math
 import types
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence, Set
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from typing import Any, NoReturn
 from uuid import UUID
 
-from ._fields import Reading, Unfit
+from ._fields import RESULT, TELL_APART, Reading, Unfit, becomes
 
 
 class Blob(str):
@@ -41,7 +44,19 @@ def to_json(data: Any) -> bytes:
     try:
         return _encode(data).encode()
     except (ValueError, RecursionError) as e:
+        if isinstance(e, UnicodeError):
+            check_texts(data)
         raise Unfit(f"it cannot be written as JSON: {e}") from None
+
+
+def check_texts(data: Any) -> None:
+    """Refuses a text that is not UTF-8, and names its place. It is too slow for the common path."""
+    if isinstance(data, str) and data.encode(errors="replace").decode() != data:
+        raise Unfit("the text is not UTF-8; store such a file name as bytes, with os.fsencode")
+    if isinstance(data, list | tuple):
+        each(check_texts, data)
+    elif isinstance(data, dict):
+        DictShape.convert(data, check_texts, check_texts)
 
 
 def from_json(body: bytes) -> Any:
@@ -49,6 +64,11 @@ def from_json(body: bytes) -> Any:
         return _decode(body.decode()) if body else None
     except (ValueError, RecursionError) as e:
         raise Unfit(f"it is not JSON: {e}") from None
+
+
+def as_stored(data: Any) -> Any:
+    """Returns a copy of what a shape has written, as a reader will get it."""
+    return from_json(to_json(data))
 
 
 def wrong(expected: str, value: Any) -> Unfit:
@@ -61,6 +81,14 @@ class Shape:
 
     takes_null = False
     optional = False  # the value may be absent
+    kinds: tuple[type, ...] = (bool, int, float, str, list, dict)  # of the JSON that it may read
+    layout: Any = None  # two classes with equal layouts read the same JSON; None if that is unknown
+    names: Set[str] = frozenset()  # of all fields that a class may write, in lower case; empty if that is unknown
+    needs: Set[str] = frozenset()  # those without which it reads nothing
+
+    def tags(self) -> dict[str, set[Any]]:
+        """Returns the stored values of each field that has only a few, as a Literal has."""
+        return {}
 
     def read(self, data: Any, how: Reading) -> Any:
         raise NotImplementedError
@@ -115,6 +143,7 @@ class ScalarShape(Shape):
         zero: Any = None,
     ) -> None:
         self.own, self.stored, self.parse, self.show, self._zero = own, stored, parse, show, zero
+        self.kinds = stored
 
     def read(self, data: Any, how: Reading) -> Any:
         if type(data) not in self.stored or (how.exact and self.own[0] is float and type(data) is int):
@@ -202,6 +231,7 @@ class ChoiceShape(Shape):
         self.values = {(type(s), s): v for s, v in zip(stored, values, strict=True)}
         self.stored = {(type(v), v): s for s, v in zip(stored, values, strict=True)}
         self.takes_null = self.optional = None in stored
+        self.kinds = tuple({type(s) for s in stored})
 
     def read(self, data: Any, how: Reading) -> Any:
         return self._find(self.values, data)
@@ -226,23 +256,38 @@ class UnionShape(Shape):
         self.takes_null = self.optional = any(m.optional for m in members)
 
     def read(self, data: Any, how: Reading) -> Any:
-        if data is None and self.optional:
-            return None
+        return None if data is None and self.optional else self._read(data, how)[1]
+
+    def _read(self, data: Any, how: Reading) -> tuple[Shape, Any]:
         if len(self.members) > 1 and not how.exact:
             try:
-                return self.read(data, dataclasses.replace(how, exact=True))
+                return self._read(data, dataclasses.replace(how, exact=True))
             except Unfit:
                 pass  # no member fits exactly, so the usual rules decide
         return self._first(lambda member: member.read(data, how))
 
     def write(self, value: Any) -> Any:
-        return None if value is None and self.optional else self._first(lambda member: member.write(value))
+        if value is None and self.optional:
+            return None
+        writer, data = self._first(lambda member: member.write(value))
+        if writer in self._confusable:
+            reader, got = self._read(as_stored(data), RESULT)
+            # A member may change what it takes, as a list does with a tuple, unless another one is meant for that.
+            others = (member for member in self.members if member is not reader)
+            if not _alike(value, got) and (reader is not writer or any(_keeps(m, value) for m in others)):
+                raise becomes(value, got)
+        return data
 
-    def _first(self, convert: Callable[[Shape], Any]) -> Any:
+    @functools.cached_property
+    def _confusable(self) -> set[Shape]:
+        """The members whose JSON another member may read. Only their values are read back."""
+        return {m for pair in itertools.combinations(self.members, 2) if _overlap(*pair) for m in pair}
+
+    def _first(self, convert: Callable[[Shape], Any]) -> tuple[Shape, Any]:
         reasons = []
         for member in self.members:
             try:
-                return convert(member)
+                return member, convert(member)
             except Unfit as e:
                 reasons.append(e)
         raise (
@@ -251,6 +296,47 @@ class UnionShape(Shape):
 
     def zero(self) -> Any:
         return None if self.optional else super().zero()
+
+
+def union_of(members: list[tuple[Any, Shape]]) -> UnionShape:
+    """Takes each member's hint and shape. Raises TypeError if no value could ever arrive as one of them."""
+    for (early, first), (late, second) in itertools.combinations(members, 2):
+        is_text = isinstance(late, type) and second.kinds == (str,) and second is not first
+        if (first is SIMPLE[str] and is_text) or (
+            first.layout and first.layout == second.layout and first is not second
+        ):
+            names = [getattr(hint, "__name__", hint) for hint in (late, early)]
+            raise TypeError(f"each {names[0]} would arrive as {names[1]}; {TELL_APART}")
+    return UnionShape([shape for _, shape in members])
+
+
+def _overlap(one: Shape, other: Shape) -> bool:
+    if one.needs - other.names and other.needs - one.names:
+        return False
+    tags, others = one.tags(), other.tags()
+    tagged = any(tags[name].isdisjoint(others[name]) for name in tags.keys() & others.keys())
+    numbers = {one, other} == {SIMPLE[int], SIMPLE[float]}  # an exact reading tells 1 from 1.0
+    return not tagged and not numbers and not set(one.kinds).isdisjoint(other.kinds)
+
+
+def _alike(sent: Any, got: Any) -> bool:
+    if not isinstance(got, type(sent)):
+        return False
+    if isinstance(sent, dict):
+        return len(sent) == len(got) and all(key in got and _alike(item, got[key]) for key, item in sent.items())
+    if isinstance(sent, list | tuple):
+        return len(sent) == len(got) and all(map(_alike, sent, got))
+    if dataclasses.is_dataclass(sent):  # it may have no __eq__
+        return type(got) is type(sent) and all(
+            _alike(getattr(sent, f.name), getattr(got, f.name)) for f in dataclasses.fields(sent)
+        )
+    return bool(sent == got)
+
+
+def _keeps(shape: Shape, value: Any) -> bool:
+    with contextlib.suppress(Unfit):
+        return _alike(value, shape.read(as_stored(shape.write(value)), RESULT))
+    return False
 
 
 def each(convert: Callable[[Any], Any], items: Sequence[Any]) -> list[Any]:
@@ -264,6 +350,7 @@ def each(convert: Callable[[Any], Any], items: Sequence[Any]) -> list[Any]:
 
 
 class ListShape(Shape):
+    kinds = (list,)
     takes_null = True
 
     def __init__(self, item: Shape, make: Callable[[list[Any]], Any]) -> None:
@@ -286,6 +373,8 @@ class ListShape(Shape):
 class TupleShape(Shape):
     """A list with one type for each position."""
 
+    kinds = (list,)
+
     def __init__(self, items: list[Shape]) -> None:
         self.items = items
 
@@ -305,6 +394,7 @@ class TupleShape(Shape):
 
 
 class DictShape(Shape):
+    kinds = (dict,)
     takes_null = True
 
     def __init__(self, key: Shape, item: Shape) -> None:
@@ -318,13 +408,13 @@ class DictShape(Shape):
             number = self.numbered and key.isascii() and key.removeprefix("-").isdigit()
             return self.key.read(int(key) if number else key, how)
 
-        return {} if data is None else self._convert(data, read_key, lambda item: self.item.read(item, how))
+        return {} if data is None else self.convert(data, read_key, lambda item: self.item.read(item, how))
 
     def write(self, value: Any) -> Any:
-        return self._convert(value, self.key.write, self.item.write)
+        return self.convert(value, self.key.write, self.item.write)
 
     @staticmethod
-    def _convert(source: Any, key: Callable[[Any], Any], item: Callable[[Any], Any]) -> dict[Any, Any]:
+    def convert(source: Any, key: Callable[[Any], Any], item: Callable[[Any], Any]) -> dict[Any, Any]:
         if not isinstance(source, Mapping):
             raise wrong("a dict", source)
         done = {}

@@ -42,7 +42,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Page(Generic[Item, Cursor]):
-    """What the listing activity of a batch returns. `next` is None on the last page."""
+    """What the listing activity of a batch returns. `next` is None or "" on the last page."""
 
     items: list[Item]
     next: Cursor | None = None

@@ -10,9 +10,22 @@ import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
 
-from ._fields import RESULT, Named, Reading, Unfit, changes, varies
+from ._fields import RESULT, Named, Reading, Unfit, changes, subclass, varies
 from ._models import ModelShape, is_model
-from ._shapes import SIMPLE, ChoiceShape, DictShape, ListShape, Shape, TupleShape, UnionShape, each, same, wrong
+from ._shapes import (
+    SIMPLE,
+    ChoiceShape,
+    DictShape,
+    ListShape,
+    Shape,
+    TupleShape,
+    UnionShape,
+    as_stored,
+    each,
+    same,
+    union_of,
+    wrong,
+)
 
 
 class _Anything(Shape):
@@ -51,6 +64,8 @@ class _Field:
 
 class Record(Shape):
     """A dataclass, a TypedDict, or the data of an error. The last two are read into a dict."""
+
+    kinds = (dict,)
 
     def __init__(self, cls: type) -> None:
         self.cls = cls
@@ -96,7 +111,16 @@ class Record(Shape):
                 raise TypeError(f"{self.cls.__name__}.{name}: {e}") from None
         # Like Go, a reader takes a name in any case.
         self.by_key = {f.stored.lower(): f for f in self.fields} | {f.stored: f for f in self.fields}
+        self.names = {f.stored.lower() for f in self.fields}
+        self.needs = {f.stored.lower() for f in self.fields if not f.has_default and not f.shape.optional}
+        if not self.is_dict and not self.has_code:
+            self.layout = (Record, {(f.stored, f.shape, f.has_default) for f in self.fields})
         return self
+
+    def tags(self) -> dict[str, set[Any]]:
+        written = [f for f in self.fields if not (self.is_dict and f.has_default)]
+        choices = {f.stored: f.shape for f in written if isinstance(f.shape, ChoiceShape) and not f.shape.optional}
+        return {name: set(shape.stored.values()) for name, shape in choices.items()}
 
     def read(self, data: Any, how: Reading) -> Any:
         if type(data) is not dict:
@@ -151,12 +175,12 @@ class Record(Shape):
         if not isinstance(value, dict if self.is_dict else self.cls):
             raise wrong(self.cls.__name__, value)
         whole = value
-        if not self.is_dict and type(value) is self.cls:
+        if not self.is_dict:
+            if type(value) is not self.cls:
+                raise subclass(value, self.cls, {f.name for f in _fields_of(value)} - {f.name for f in self.fields})
             value = {f.name: getattr(value, f.name) for f in self.fields}
-        else:
-            value = value if self.is_dict else {f.name: getattr(value, f.name) for f in _fields_of(value)}
-            if unknown := value.keys() - {f.name for f in self.fields}:
-                raise Unfit(f"{self.cls.__name__} has no field {min(map(str, unknown))!r}, so that would be lost")
+        elif unknown := typing.cast(dict[Any, Any], value).keys() - {f.name for f in self.fields}:
+            raise Unfit(f"{self.cls.__name__} has no field {min(map(str, unknown))!r}, so that would be lost")
         data = {}
         for field in self.fields:
             try:
@@ -166,7 +190,7 @@ class Record(Shape):
                     raise Unfit("it is missing")
             except Unfit as e:
                 raise e.at(field.name) from None
-        if self.has_code and (changed := self._difference(whole, self._read(copy.deepcopy(data), RESULT))):
+        if self.has_code and (changed := self._difference(whole, self._read(as_stored(data), RESULT))):
             raise changes(self.cls, changed)
         return data
 
@@ -248,7 +272,7 @@ def _declare(hint: Any, key: Any) -> Shape:
     if origin is Literal:
         return ChoiceShape(args)
     if origin in (typing.Union, types.UnionType):
-        return UnionShape([shape_of(member) for member in args])
+        return union_of([(member, shape_of(member)) for member in args])
     if origin in (list, Sequence, tuple, dict, Mapping):
         if not args:
             raise TypeError(f"{origin.__name__} needs the type of its items; use Any to allow all")
