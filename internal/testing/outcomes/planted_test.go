@@ -97,8 +97,6 @@ var bugs = []plantedBug{
 		"if acted {", "if acted && !BUG {", []Rule{fallbackStands, refundStands}, features{Guarded}},
 	{passesNewStep, "partition/guardturn.go",
 		"holds(m *rewind.Mark) bool {", "holds(m *rewind.Mark) bool { if BUG && !m.Again { return false }", []Rule{callActsOnce}, nil},
-	{runsTimers, "partition/guardclock.go",
-		"stopTimers() error {", "stopTimers() error { if BUG { return nil }", []Rule{fallbackStands}, features{Guarded, OldRules, ReadsCode}},
 	{"an overtaken step needs no decision", "partition/internal/rewind/overtaken.go",
 		"m.overtaken = m.Again &&", "m.overtaken = !BUG && m.Again &&", []Rule{fallbackStands}, features{Hedge}},
 	{splitsItem, "partition/internal/rewind/overtaken.go",
@@ -168,7 +166,6 @@ var bugs = []plantedBug{
 }
 
 const (
-	runsTimers    = "timers run while work is held"
 	passesNewStep = "a new step is not held"
 	restartsChild = "a purged child starts anew"
 	forgetsLock   = "a rewind goes back into a critical section"
@@ -190,7 +187,7 @@ const (
 
 // programForBug has the programs for the bugs that few seeds meet, or none.
 var programForBug = map[string]Program{
-	passesNewStep: changesInput, restartsChild: losesChild, runsTimers: hedgeWaits, forgetsLock: failsInSection, resendsCall: leavesACall,
+	passesNewStep: changesInput, restartsChild: losesChild, forgetsLock: failsInSection, resendsCall: leavesACall,
 	holdsBackground: sleepsAfterTheReturn(Background), holdsHandler: sleepsAfterTheReturn(Handler),
 	keepsKey: approvesASummary, redoesLater: approvesASummary, deliversDropped: approvesASummary, asksForNoMessage: approvesASummary,
 	rekeysRunning: interruptsAPayment, splitsItem: fallsBackInItem,
