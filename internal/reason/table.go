@@ -235,7 +235,7 @@ var table = []row{
 	{code: WrongResult, within: KeepsFailing, texts: []string{"it has got a result from outside that does not fit, and waits for another one"}, title: "%s has got a result that does not fit", person: true},
 
 	{code: Idle, title: "%s shows no sign of life", person: true, advice: []Advice{
-		{Text: "The next attempt waits until the function returns, so let it pass its context to all that it calls. To end this attempt, restart its {host}. If the work is only slow, wait: its result counts"},
+		{Text: "The next attempt waits until the function returns, so make it stop when its attempt is canceled, and give each of its calls a timeout. To end this attempt, restart its {host}. If the work is only slow, wait: its result counts"},
 	}},
 	{code: IdleAtMostOnce, within: Idle, title: "%s takes long, and runs at most once", advice: []Advice{
 		{Text: "Wait, or ask the service what has happened: an activity that runs at most once is not interrupted. Give it a Timeout to limit such waits"},
