@@ -63,7 +63,7 @@ func (w *world) serve(t *testing.T, c *client.Client, language string, release i
 	env := []string{"LEDGER=" + w.ledgerAddress, fmt.Sprint("RELEASE=", release)}
 	switch language {
 	case inGo:
-		r := reprise.NewRegistry()
+		r := reprise.NewRegistry(reprise.WithGrace(5 * time.Second)) // as in the other languages; a canceled saga waits for it
 		bindSteps(r, w.ledgerAddress)
 		bindRules(r)
 		bindFeatures(r, release)

@@ -2,7 +2,7 @@
 import { Activity, type Attempt, defineError, Entity, ExternalEvent, Operation, type Orchestration, Orchestrator, Stream, Worker } from "@reprise-run/sdk";
 import { z } from "zod";
 
-export const worker = new Worker({ program: `typescript-${process.env.RELEASE ?? ""}` });
+export const worker = new Worker({ program: `typescript-${process.env.RELEASE ?? ""}`, grace: "5s" });
 
 export const Declined = defineError("declined");
 
