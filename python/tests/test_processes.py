@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 import functools
 import gc
 import itertools
@@ -268,7 +269,7 @@ def test_a_dropped_run_ends_although_it_catches_everything() -> None:
             with contextlib.suppress(BaseException):
                 await approved.wait(Orchestration(run))
 
-    run = Run(1, lambda frames: None)  # type: ignore[abstract]
+    run = Run(1, lambda frames: None, contextvars.Context())  # type: ignore[abstract]
     run.step({"op": "run"}, b"", lambda: run.enter(Block(0), code, lambda _: b""))
     run.drop()
     gc.collect()
@@ -295,7 +296,7 @@ def test_a_dropped_run_is_freed_without_a_warning() -> None:
             await asyncio.gather(approved.wait(o), charge.call(o, 1), charge.start(o, 2))
 
     reprise._loop.watch()
-    run = Run(1, lambda frames: None)  # type: ignore[abstract]
+    run = Run(1, lambda frames: None, contextvars.Context())  # type: ignore[abstract]
     o = Orchestration(run)
     run.step({"op": "run"}, b"", lambda: run.enter(Block(0), lambda: code(o), lambda _: b""))  # noqa: F821
     assert b'"err"' not in run.step({"op": "enter", "id": 1}, b"")

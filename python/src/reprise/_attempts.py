@@ -10,6 +10,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._connection import Connection, Header, call_in, pack
+from ._context import own_copy
 from ._errors import CallError, Canceled, Error, Failure, describe, error_of, failure_of, stack_of
 from ._fields import INPUT, RESULT, Unfit
 from ._loop import refuse_in_orchestrator
@@ -166,7 +167,7 @@ class Attempts:
         self, connection: Connection, loop: asyncio.AbstractEventLoop, bound: dict[str, "Activity[Any, Any]"]
     ) -> None:
         self._connection, self._loop, self._bound = connection, loop, bound
-        self._context = contextvars.copy_context()
+        self._context = own_copy(contextvars.copy_context())
         self._open: dict[int, Attempt] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._threads = _Threads()
@@ -179,7 +180,7 @@ class Attempts:
         number = header.get("to", 0)
         if header["op"] == "attempt":
             a = self._open[number] = Attempt(self._connection, number, header.get("info", {}))
-            activity, context = self._bound[header["name"]], self._context.copy()
+            activity, context = self._bound[header["name"]], own_copy(self._context)
             context.run(_current.set, a)
             if activity._is_async:
                 call_in(self._loop, self._begin_task, a, activity, body, None, context)

@@ -104,9 +104,10 @@ class Pending:
 class Run(Loop):
     """Only the thread of the runs uses it."""
 
-    def __init__(self, number: int, send: Callable[[bytes], None]) -> None:
+    def __init__(self, number: int, send: Callable[[bytes], None], context: contextvars.Context) -> None:
         super().__init__()
         self.number, self._send = number, send
+        self.context = context  # each step runs in it, and the task of each block in a copy
         self.now = 0
         self.info: Header = {}
         self.has_read_time = False  # in this step
@@ -315,7 +316,7 @@ class Run(Loop):
             else:
                 self.leave(block, None, output(value))
 
-        self.spawn(body(), context=contextvars.Context()).watched = True
+        self.spawn(body(), context=self.context.copy()).watched = True
 
     def leave(self, block: Block, error: BaseException | None, body: bytes = b"") -> None:
         header: Header = {"op": "return"}

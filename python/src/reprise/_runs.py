@@ -1,6 +1,7 @@
 """The thread that runs all orchestrators and operations of a worker, one step at a time."""
 
 import asyncio
+import contextvars
 import queue
 import threading
 from collections.abc import Callable
@@ -8,6 +9,7 @@ from typing import Any
 
 from ._bindings import Bindings
 from ._connection import Connection, Frame, Header, call_in, pack
+from ._context import own_copy
 from ._fields import INPUT, MESSAGE, Unfit, replayed
 from ._loop import bug_of, failed, watch
 from ._options import Place
@@ -24,6 +26,7 @@ class Runs:
     def __init__(self, connection: Connection, loop: asyncio.AbstractEventLoop, bindings: Bindings) -> None:
         watch()
         self._connection, self._loop, self._bindings = connection, loop, bindings
+        self._context = own_copy(contextvars.copy_context())
         self._runs: dict[int, Run] = {}
         self._inbox: queue.SimpleQueue[Frame | None] = queue.SimpleQueue()  # each run has at most one fact here
         self._thread = threading.Thread(target=self._serve, name="reprise-runs", daemon=True)
@@ -54,10 +57,11 @@ class Runs:
         number = header.get("to", 0)
         match header["op"]:
             case "resume" | "enter" | "item" | "handle":
-                return self._runs[number].step(header, body)
+                run = self._runs[number]
+                return run.context.run(run.step, header, body)
             case "run":
-                run = self._runs[number] = Run(number, self._connection.send)  # type: ignore[abstract]  # the methods that it lacks refuse
-                return run.step(header, body, lambda: self._begin(run, header, body))
+                run = self._runs[number] = Run(number, self._connection.send, own_copy(self._context))  # type: ignore[abstract]  # the methods that it lacks refuse
+                return run.context.run(run.step, header, body, lambda: self._begin(run, header, body))
             case "drop":
                 if dropped := self._runs.pop(number, None):
                     dropped.drop()
@@ -68,11 +72,12 @@ class Runs:
                 return b""
             case "operate":
                 target = header["target"]
-                return self._bindings.operations[target["entity"], target["name"]]._operate(header, body)
+                operation = self._bindings.operations[target["entity"], target["name"]]
+                return own_copy(self._context).run(operation._operate, header, body)
             case "fits":
-                return _reply(number, lambda: self._check(header, body))
+                return _reply(number, lambda: own_copy(self._context).run(self._check, header, body))
             case "place":
-                return _reply(number, lambda: self._place(header, body))
+                return _reply(number, lambda: own_copy(self._context).run(self._place, header, body))
         raise ValueError(f"the host has sent the unknown frame {header['op']!r}")
 
     def _begin(self, run: Run, fact: Header, body: bytes) -> None:

@@ -7,6 +7,7 @@ def test_order() -> None:
 
 import asyncio
 import concurrent.futures
+import contextvars
 import threading
 from collections.abc import Iterable
 from datetime import datetime
@@ -35,7 +36,8 @@ class Environment(SyncClient):
         self._worker = Worker(last_of_each(code), program="test")
         self._connection = Connection({"test": True})
         self._ended: concurrent.futures.Future[None] = concurrent.futures.Future()
-        self._thread = threading.Thread(target=self._serve, name="reprise-test", daemon=True)
+        context = contextvars.copy_context()  # a new thread would lack what the modules have set
+        self._thread = threading.Thread(target=context.run, args=(self._serve,), name="reprise-test", daemon=True)
         self._thread.start()
         self._worker.connected.wait()
         if self._ended.done():
