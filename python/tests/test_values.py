@@ -1,5 +1,9 @@
+import contextvars
+import decimal
 import enum
+import functools
 import math
+import threading
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
@@ -243,6 +247,8 @@ def test_extra_and_missing_fields_that_fit(hint: Any, stored: str, how: Reading,
         (Literal[1], "true", RESULT, "one of 1"),
         (float, "1e999", RESULT, "not a number"),
         (Any, "NaN", RESULT, "not a number"),
+        (Decimal, "100.10", MESSAGE, "expected Decimal, got float; send it as a JSON text"),
+        (timedelta, '"1s"', MESSAGE, "send it as whole nanoseconds"),
         (Decimal, '"NaN"', RESULT, "not a number"),
         (str, '"\\ud800"', RESULT, "not a valid str"),
         (datetime, '"2030-01-02T00:00:00"', RESULT, "no time zone"),
@@ -535,3 +541,123 @@ def test_a_decimal_is_read_from_a_number_behind_a_validator() -> None:
     assert shape_of(Priced).read(data, INPUT).price == Decimal("9.99")
     with pytest.raises(reprise.Unfit, match="another type"):
         shape_of(Priced).read(data | {"at": 1893542400}, INPUT)
+
+
+class Account(pydantic.BaseModel):
+    month: int = 0
+    _fees: int = 0
+    _lock: Any = pydantic.PrivateAttr(default_factory=threading.Lock)
+
+
+class Open(pydantic.BaseModel, extra="allow"):
+    at: date = DAY
+
+
+@dataclass
+class Late:
+    fees: int = field(default=0, init=False)
+
+    @functools.cached_property
+    def double(self) -> int:
+        return self.fees * 2
+
+
+@dataclass
+class Derived:
+    cents: int
+
+    def __post_init__(self) -> None:
+        self.euros = self.cents // 100
+
+
+@pytest.mark.parametrize(
+    ("make", "name"),
+    [
+        (Account, "_fees"),
+        (lambda: Doc(name="a"), "_undeclared"),
+        (lambda: Order("a", 1), "fees"),
+        (lambda: Derived(100), "euros"),
+        (Late, "other"),
+    ],
+)
+def test_an_attribute_that_would_be_lost_is_refused(make: Any, name: str) -> None:
+    value = make()
+    cases = (type(value), value), _in_model(type(value), value)
+    for hint, sent in cases:
+        shape_of(hint).dump(sent)
+    setattr(value, name, 5)
+    for hint, sent in cases:
+        with pytest.raises(reprise.Unfit, match=f"{name}: .* would be lost; make it a field"):
+            shape_of(hint).dump(sent)
+
+
+def test_a_field_without_init_is_kept_or_refused() -> None:
+    late = Late()
+    late.fees = 5
+    assert late.double == 10
+    assert shape_of(Late).load(shape_of(Late).dump(late), INPUT).fees == 5
+    model, holder = _in_model(Late, late)
+    with pytest.raises(reprise.Unfit, match="fees"):
+        shape_of(model).dump(holder)
+
+
+@dataclass
+class Tagged:
+    tags: set[str]
+
+
+@pytest.mark.parametrize("hint", [set[str], frozenset[int] | None, Tagged, pydantic.RootModel[set[int]]])
+@pytest.mark.parametrize("deferred", [False, True])
+def test_a_set_in_a_model_is_refused_at_declaration(hint: Any, deferred: bool) -> None:
+    model = pydantic.create_model("Holder", __config__={"defer_build": deferred}, field=(list[hint], ...))
+    with pytest.raises(TypeError, match="a set has no order"):
+        shape_of(model)
+
+
+@pytest.mark.parametrize("part", [Decimal("1.10"), DAY, b"a", UUID(int=1), Color.RED, Painted("a", Color.RED), Open()])
+def test_any_refuses_a_part_that_would_lose_its_class(part: Any) -> None:
+    for hint, value in (
+        (Any, part),
+        (dict[str, Any], {"a": [part]}),
+        _in_model(Any, part),
+        _in_model(dict, {"a": part}),
+        _in_model(tuple[date, Any], (DAY, part)),
+        (Open, Open.model_validate({"more": part})),
+    ):
+        with pytest.raises(reprise.Unfit, match="because Any keeps only JSON"):
+            shape_of(hint).dump(value)
+
+
+def test_any_keeps_json_beside_typed_parts() -> None:
+    for hint, value in _in_model(tuple[date, Any], (DAY, {"a": [1.5]})), (Open, Open.model_validate({"more": [1]})):
+        assert shape_of(hint).load(shape_of(hint).dump(value), INPUT) == value
+
+
+def test_all_code_begins_with_its_own_copy_of_the_workers_context() -> None:
+    currency = contextvars.ContextVar("currency", default="none")
+    till = reprise.Entity[int]("till")
+
+    def price() -> str:
+        text = f"{Decimal('0.125').quantize(Decimal('0.01'))} {currency.get()}"
+        decimal.getcontext().rounding = decimal.ROUND_DOWN  # no other code may see these
+        currency.set("changed")
+        return text
+
+    plain = reprise.Activity[None, str]("plain").bind(price)
+
+    @till.operation("price")
+    def operation(e: reprise.EntityContext[int]) -> str:
+        return price()
+
+    @reprise.orchestrator("main", queue=reprise.Queue("q"), place=lambda _: reprise.Place(tags={"price": price()}))
+    async def main(o: reprise.Orchestration) -> list[str]:
+        o.set_custom_status({"day": DAY})  # nothing reads a status back, so it may have any class
+        return [price(), await plain.call(o), await operation.call(o, till.key("a")), o.tags["price"]]
+
+    def program() -> None:
+        decimal.setcontext(decimal.Context(rounding=decimal.ROUND_HALF_UP))
+        currency.set("EUR")
+        with Environment([main, plain, till]) as env:
+            assert [*env.execute(main), *env.execute(main), price()] == ["0.13 EUR"] * 9
+
+    contextvars.Context().run(program)

@@ -117,6 +117,42 @@ def varies(cls: type, field: str) -> Unfit:
     return Unfit(f"{cls.__name__} gets another value here at each reading; {advice}").at(field)
 
 
+def check_attributes(sent: Any, got: Any, fields: Collection[str]) -> None:
+    """Refuses a record that has a private or undeclared attribute which its stored copy `got` does not have."""
+    private = getattr(sent, "__pydantic_private__", None) or ()
+    for name in (*private, *undeclared(sent, fields)):
+        if not _equal(getattr(sent, name), getattr(got, name, _ABSENT)):
+            reason = f"{type(sent).__name__} stores only its fields, so this attribute would be lost; make it a field"
+            raise Unfit(reason).at(name)
+
+
+def undeclared(record: Any, fields: Collection[str]) -> list[str]:
+    """Returns the attributes beside the fields, except for caches and the notes of Python and SQLAlchemy."""
+    return [
+        name
+        for name in getattr(record, "__dict__", ())
+        if name not in fields
+        and not name.startswith(("__", "_sa_"))
+        and not isinstance(getattr(type(record), name, None), functools.cached_property)
+    ]
+
+
+_ABSENT = object()
+
+
+def _equal(one: Any, other: Any) -> bool:
+    """Compares objects without __eq__, such as locks, by their class and their attributes."""
+    try:
+        if one is other or one == other:
+            return True
+        if type(one) is not type(other) or one.__class__.__eq__ is not object.__eq__:
+            return False
+        ours, theirs = getattr(one, "__dict__", {}), getattr(other, "__dict__", {})
+        return ours.keys() == theirs.keys() and all(_equal(ours[name], theirs[name]) for name in ours)
+    except (RecursionError, ValueError):  # it points back to its owner, or compares as an array does
+        return type(one) is type(other)
+
+
 def _empty(value: Any) -> bool:
     if isinstance(value, dict):
         return all(item != {} and _empty(item) for item in value.values())  # {"a": {}} is a set of Go

@@ -6,16 +6,18 @@ import functools
 import sys
 import types
 import typing
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Literal, get_args, get_origin
 
-from ._fields import RESULT, Reading, Unfit, becomes, changes, subclass, varies
-from ._shapes import Shape, check_texts, finite, to_json, wrong
+from ._fields import RESULT, Reading, Unfit, becomes, changes, check_attributes, subclass, undeclared, varies
+from ._shapes import DictShape, Shape, check_texts, each, finite, to_json, wrong
 
 # The keys in a schema of Pydantic with which a value may not come back as it was written.
 _HOOKS: tuple[str, ...]
 _HOOKS = ("function", "post_init", "custom_init", "serialization_exclude", "serialization_exclude_if")
 _HOOKS += ("to_upper", "to_lower", "strip_whitespace", "str_to_upper", "str_to_lower", "str_strip_whitespace")
+
+_PLAIN = frozenset((str, int, float, bool, types.NoneType))
 
 
 class ModelShape(Shape):
@@ -30,7 +32,7 @@ class ModelShape(Shape):
             if cls.model_config.get("extra") != "allow" and not cls.model_computed_fields:
                 self.names = {name.lower() for n, f in cls.model_fields.items() for name in (n, f.alias or n)}
                 self.needs = {(f.alias or n).lower() for n, f in cls.model_fields.items() if f.is_required()}
-        elif cls.__pydantic_complete__:
+        elif cls.__pydantic_complete__ or cls.model_rebuild(raise_errors=False):
             self._schemas  # noqa: B018  # it refuses a type early, if it can
 
     def tags(self) -> dict[str, set[Any]]:
@@ -48,12 +50,15 @@ class ModelShape(Shape):
                 f"{self.cls.__name__} needs a time in the future, but a stored value is read again later; "
                 "use AwareDatetime, and compare that with o.now()"
             )
+        if any(schema["type"] in ("set", "frozenset") for schema in schemas):
+            raise TypeError(f"{self.cls.__name__} contains a set; use a list, because a set has no order")
         return schemas
 
     @functools.cached_property
     def _has_code(self) -> bool:
         parts = self._schemas + [schema["config"] for schema in self._schemas if schema.get("config")]
-        return any(part.get(key) for part in parts for key in _HOOKS) or self._renames
+        skips = any(part.get("init") is False for part in parts)  # Pydantic does not read such a field of a dataclass
+        return any(part.get(key) for part in parts for key in _HOOKS) or skips or self._renames
 
     @functools.cached_property
     def _has_unions(self) -> bool:
@@ -118,13 +123,15 @@ class ModelShape(Shape):
         if type(value) is not self.cls and _origin(type(value)) is not _origin(self.cls):
             raise subclass(value, self.cls, _names(value) - self.cls.model_fields.keys())
         try:
-            _check_survives(value.model_dump(warnings="error"))
+            has_none = _check_survives(value.model_dump(warnings="error"))
             data = value.model_dump(mode="json", by_alias=True, round_trip=True, warnings="error")
-            _leave_out_unset(data, value.model_dump(mode="json", by_alias=True, round_trip=True, exclude_unset=True))
+            if has_none or self._has_code:
+                given = value.model_dump(mode="json", by_alias=True, round_trip=True, exclude_unset=True)
+                _leave_out_unset(data, given)
         except ValueError as e:
             raise Unfit(str(e)) from None
         doubtful = self._has_code or self._has_unions or any(map(type.__subclasses__, self._nested))
-        if doubtful and (found := _difference(value, self.read(data, RESULT))):
+        if (doubtful or _may_lose(value)) and (found := _difference(value, self.read(data, RESULT), stored=True)):
             path, sent, got = found
             if type(sent) is type(got) and self._has_code:
                 raise changes(self.cls, path)
@@ -225,11 +232,13 @@ def _names(record: Any) -> set[str]:
 @functools.cache
 def _members_by_field(cls: Any) -> dict[str, frozenset[Any]]:
     """Returns each field of a model or a dataclass, with the classes that the unions in its type name."""
+    return {name: frozenset(_members(hint, False, ())) for name, hint in _field_hints(cls).items()}
+
+
+def _field_hints(cls: Any) -> dict[str, Any]:
     if is_model(cls):
-        hints = {name: field.annotation for name, field in cls.model_fields.items()}
-    else:
-        hints = {field.name: _hints(cls).get(field.name) for field in dataclasses.fields(cls)}
-    return {name: frozenset(_members(hint, False, ())) for name, hint in hints.items()}
+        return {name: field.annotation for name, field in cls.model_fields.items()}
+    return {field.name: _hints(cls).get(field.name) for field in dataclasses.fields(cls)}
 
 
 def _hints(cls: Any) -> dict[str, Any]:
@@ -255,19 +264,104 @@ def _members(hint: Any, in_union: bool, outer: tuple[Any, ...]) -> Iterator[type
             yield from _members(part, in_union, (*outer, hint))
 
 
-def _difference(one: Any, other: Any, members: frozenset[Any] = frozenset()) -> tuple[str, Any, Any] | None:
+def check_plain(value: Any) -> None:
+    """Refuses a part, such as a Decimal, that a reader of the type Any would get as a text or a number."""
+    if type(value) in _PLAIN or isinstance(value, str | int | float):
+        return
+    if isinstance(value, list | tuple):
+        each(check_plain, value)
+    elif isinstance(value, Mapping):
+        DictShape.convert(value, _check_plain_key, check_plain)
+    elif _is_record(value):
+        check_plain({name: getattr(value, name) for name in _members_by_field(value.__class__)} | _extra(value))
+    else:
+        name = type(value).__name__
+        raise Unfit(f"this {name} would not arrive as {name}, because Any keeps only JSON; declare its type")
+
+
+def _check_plain_key(key: Any) -> None:
+    if not isinstance(key, str):
+        raise wrong("str", key)
+
+
+def _extra(record: Any) -> dict[str, Any]:
+    return getattr(record, "__pydantic_extra__", None) or {}
+
+
+def _is_json(value: Any) -> bool:
+    if type(value) is dict:
+        return all(type(key) is str and (type(item) in _PLAIN or _is_json(item)) for key, item in value.items())
+    return all(map(_is_json, value)) if type(value) is list else type(value) in _PLAIN
+
+
+def _may_lose(value: Any) -> bool:
+    """Reports whether a record has an undeclared attribute, or more than JSON where its type allows anything."""
+    cls = value.__class__
+    if cls in _PLAIN:
+        return False
+    if (plan := _open_fields(cls)) is None:
+        items = value.values() if isinstance(value, Mapping) else value
+        return isinstance(items, Collection) and not isinstance(items, str | bytes) and any(map(_may_lose, items))
+    names, checks, has_extra = plan
+    if not names.issuperset(getattr(value, "__dict__", ())) and undeclared(value, names):
+        return True
+    for name, is_untyped in checks:
+        if not _is_json(getattr(value, name)) if is_untyped else _may_lose(getattr(value, name)):
+            return True
+    return has_extra and not _is_json(_extra(value))
+
+
+@functools.cache
+def _open_fields(cls: Any) -> tuple[frozenset[str], list[tuple[str, bool]], bool] | None:
+    """Returns the fields of a record, those that may hold anything (True) or records, and whether it allows extras."""
+    if not is_model(cls) and not dataclasses.is_dataclass(cls):
+        return None
+    checks = []
+    for name, hint in _field_hints(cls).items():
+        leaves = list(_leaves(hint, ()))
+        if Any in leaves or any(is_model(leaf) or dataclasses.is_dataclass(leaf) for leaf in leaves):
+            checks.append((name, Any in leaves))
+    return frozenset(_field_hints(cls)), checks, is_model(cls) and cls.model_config.get("extra") == "allow"
+
+
+def _leaves(hint: Any, outer: tuple[Any, ...]) -> Iterator[Any]:
+    """Yields the classes in a hint, without those inside records. Any stands for each part that has no class."""
+    origin, parts = get_origin(hint) or hint, get_args(hint)
+    if hint in outer or hint is ... or origin is Literal:
+        return
+    if origin is typing.Annotated:
+        parts = parts[:1]
+    elif hasattr(origin, "__required_keys__"):
+        parts = tuple(_hints(origin).values()) or (Any,)
+    elif type(origin).__name__ == "TypeAliasType":
+        parts = (origin.__value__,)
+    elif not parts or dataclasses.is_dataclass(origin):
+        has_class = isinstance(origin, type) and origin is not object
+        bare = has_class and issubclass(origin, Collection) and not issubclass(origin, str | bytes)
+        yield origin if has_class and not bare else Any
+    for part in parts:
+        yield from _leaves(part, (*outer, hint))
+
+
+def _difference(
+    one: Any, other: Any, members: frozenset[Any] = frozenset(), stored: bool = False
+) -> tuple[str, Any, Any] | None:
     """Returns the path of the first part in which two values differ, and that part of each.
 
-    An instance of one of the `members` of a union must keep its class.
+    An instance of one of the `members` of a union must keep its class. If `other` is the `stored` copy of `one`,
+    an attribute that it has lost raises Unfit, and so does a class that Any has lost.
     """
     pairs: list[tuple[Any, Any, Any, frozenset[Any]]]
-    if type(one) is type(other) and type(one) in (str, int, float, bool, types.NoneType):
+    if type(one) is type(other) and type(one) in _PLAIN:
         return None if one == other else ("", one, other)
     if _is_record(one) and _is_record(other):
         if _origin(type(one)) is not _origin(type(other)):
             return "", one, other
         fields = _members_by_field(one.__class__)
         pairs = [(name, getattr(one, name), getattr(other, name, None), inner) for name, inner in fields.items()]
+        if stored:
+            check_attributes(one, other, fields)
+            pairs += [(name, item, _extra(other).get(name), frozenset()) for name, item in _extra(one).items()]
     elif type(one) in members and not isinstance(other, type(one)):
         return "", one, other
     elif isinstance(one, dict) and isinstance(other, dict) and one.keys() == other.keys():
@@ -281,9 +375,17 @@ def _difference(one: Any, other: Any, members: frozenset[Any] = frozenset()) -> 
             return None
         plain = sys.modules["pydantic_core"].to_jsonable_python(one, fallback=repr)
         _leave_out_unset(plain, other)
-        return None if plain == other else ("", one, other)
+        if plain != other:
+            return "", one, other
+        if stored:
+            check_plain(one)
+        return None
     for name, a, b, inner in pairs:
-        if found := _difference(a, b, inner):
+        try:
+            found = _difference(a, b, inner, stored)
+        except Unfit as e:
+            raise e.at(name if type(name) is int else str(name)) from None
+        if found:
             return f"{name}.{found[0]}".rstrip("."), found[1], found[2]
     return None
 
@@ -311,18 +413,22 @@ def _check_extra(value: Any, data: Any, how: Reading) -> None:
             _check_extra(inner, item, how)
 
 
-def _check_survives(value: Any) -> None:
-    """Refuses what Pydantic would write as null, as stars, or under another key."""
+def _check_survives(value: Any) -> bool:
+    """Refuses what Pydantic would write as null, as stars, or under another key. Returns whether it may have a null."""
+    has_none = False
     if isinstance(value, float):
         finite(value)
     elif isinstance(value, dict):
         for key, item in value.items():
             if type(key) is str and not key.isascii():
                 check_texts(key)
-            if item is not None and type(item) not in (str, int, bool):
-                _check_survives(item)
+            if item is None or (type(item) not in (str, int, bool) and _check_survives(item)):
+                has_none = True
     elif isinstance(value, list | tuple):
         for item in value:
-            _check_survives(item)
+            has_none |= _check_survives(item)
     elif hasattr(value, "get_secret_value"):
         raise Unfit(f"a {type(value).__name__} would be stored as stars")
+    else:
+        return type(value) not in (str, int, bool)
+    return has_none

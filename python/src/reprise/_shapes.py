@@ -147,7 +147,10 @@ class ScalarShape(Shape):
 
     def read(self, data: Any, how: Reading) -> Any:
         if type(data) not in self.stored or (how.exact and self.own[0] is float and type(data) is int):
-            raise wrong(self.own[0].__name__, data)
+            unfit = wrong(self.own[0].__name__, data)
+            if str in self.stored and self.own[0] is not str:
+                raise Unfit(f"{unfit.reason}; send it as a JSON text, in double quotes")
+            raise Unfit(f"{unfit.reason}; send it as whole nanoseconds") if self.own[0] is timedelta else unfit
         try:
             return self.parse(data)
         except Unfit:

@@ -10,8 +10,8 @@ import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
 
-from ._fields import RESULT, Named, Reading, Unfit, changes, subclass, varies
-from ._models import ModelShape, is_model
+from ._fields import RESULT, Named, Reading, Unfit, changes, check_attributes, subclass, undeclared, varies
+from ._models import ModelShape, check_plain, is_model
 from ._shapes import (
     SIMPLE,
     ChoiceShape,
@@ -31,6 +31,10 @@ from ._shapes import (
 class _Anything(Shape):
     takes_null = optional = True
 
+    def __init__(self, untyped: bool) -> None:
+        self._untyped = untyped  # the reader has no type with which it could restore a class
+        self._dict = DictShape(SIMPLE[str], self)
+
     def read(self, data: Any, how: Reading) -> Any:
         return data
 
@@ -40,18 +44,21 @@ class _Anything(Shape):
         if isinstance(value, list | tuple):
             return each(self.write, value)
         if isinstance(value, Mapping):
-            return shape_of(dict[str, Any]).write(value)
+            return self._dict.write(value)
         try:
-            return shape_of(type(value)).write(value)
+            data = shape_of(type(value)).write(value)
         except TypeError as e:
             raise Unfit(str(e)) from None
+        if self._untyped:
+            check_plain(value)
+        return data
 
     def zero(self) -> None:
         return None
 
 
-ANYTHING = _Anything()
-_shapes = SIMPLE | {Any: ANYTHING}
+ANYTHING = _Anything(untyped=False)  # for a log, a status, a request, and a progress, which is read with its type
+_shapes = SIMPLE | {Any: _Anything(untyped=True)}
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -72,6 +79,7 @@ class Record(Shape):
         self.is_dict = issubclass(cls, dict | BaseException)
         self.fields: list[_Field] = []
         self.by_key: dict[str, _Field] = {}
+        self.attributes: set[str] = set()  # the names of the fields in Python
         self.late: set[str] = set()  # the fields that __init__ does not take
         self.factories = False  # a default may differ each time
         self.has_code = False  # the class runs code of its own when it is made
@@ -109,6 +117,7 @@ class Record(Shape):
                 self.fields.append(_Field(name, stored, shape_of(_substitute(hint, variables)), has_default))
             except TypeError as e:
                 raise TypeError(f"{self.cls.__name__}.{name}: {e}") from None
+        self.attributes = set(defaults)
         # Like Go, a reader takes a name in any case.
         self.by_key = {f.stored.lower(): f for f in self.fields} | {f.stored: f for f in self.fields}
         self.names = {f.stored.lower() for f in self.fields}
@@ -177,9 +186,9 @@ class Record(Shape):
         whole = value
         if not self.is_dict:
             if type(value) is not self.cls:
-                raise subclass(value, self.cls, {f.name for f in _fields_of(value)} - {f.name for f in self.fields})
+                raise subclass(value, self.cls, {f.name for f in _fields_of(value)} - self.attributes)
             value = {f.name: getattr(value, f.name) for f in self.fields}
-        elif unknown := typing.cast(dict[Any, Any], value).keys() - {f.name for f in self.fields}:
+        elif unknown := typing.cast(dict[Any, Any], value).keys() - self.attributes:
             raise Unfit(f"{self.cls.__name__} has no field {min(map(str, unknown))!r}, so that would be lost")
         data = {}
         for field in self.fields:
@@ -190,8 +199,12 @@ class Record(Shape):
                     raise Unfit("it is missing")
             except Unfit as e:
                 raise e.at(field.name) from None
-        if self.has_code and (changed := self._difference(whole, self._read(as_stored(data), RESULT))):
-            raise changes(self.cls, changed)
+        has_more = not self.attributes.issuperset(getattr(whole, "__dict__", ())) and not self.is_dict
+        if self.has_code or (has_more and undeclared(whole, self.attributes)):
+            got = self._read(as_stored(data), RESULT)
+            if changed := self._difference(whole, got):
+                raise changes(self.cls, changed)
+            check_attributes(whole, got, self.attributes)
         return data
 
     def zero(self) -> Any:
