@@ -134,8 +134,8 @@ export function requestError(failure: Failure, owner: unknown): RepriseError {
 
 const maxCauses = 16;
 
-/** Returns what the host learns of a thrown value. */
-export function failureOf(error: unknown, owner?: unknown, depth = 0): Failure {
+/** Returns what the host learns of a thrown value. Without joins, an AggregateError has no codes, so an activity is tried again. */
+export function failureOf(error: unknown, owner?: unknown, depth = 0, joins = false): Failure {
   if (!isError(error)) return { message: typeof error === "string" ? error.toWellFormed() : inspect(error) };
   const message = (error.name === "Error" || isOurs(error) ? error.message || error.name : String(error)).toWellFormed();
   const origin = origins.get(error);
@@ -147,7 +147,8 @@ export function failureOf(error: unknown, owner?: unknown, depth = 0): Failure {
     return { message: error.message, code, data, nonRetryable, ref: origin.owner === owner ? ref : undefined };
   }
   const failure: Failure = { message };
-  if (error.cause !== undefined && depth < maxCauses) failure.cause = failureOf(error.cause, owner, depth + 1);
+  if (error.cause !== undefined && depth < maxCauses) failure.cause = failureOf(error.cause, owner, depth + 1, joins);
+  if (joins && isGroup(error) && isDeliberate(error, depth)) return failureOfGroup(error, owner, depth);
   if (error instanceof RepriseError) return { ...failure, code: error.code, data: error.data };
   if (error instanceof NonRetryable) return { ...failure, nonRetryable: true };
   if (error instanceof HoldAll) return { ...failure, holdAll: error.delay };
@@ -155,15 +156,29 @@ export function failureOf(error: unknown, owner?: unknown, depth = 0): Failure {
   return { ...failure, stack: error.stack?.toWellFormed() };
 }
 
+/** A failure has only one cause, so the codes of the members form a chain. The first member's code and data come first. */
+function failureOfGroup(group: AggregateError, owner: unknown, depth: number): Failure {
+  const members = group.errors as unknown[];
+  const failures = members.map((member) => failureOf(member, owner, depth + 1, true));
+  const message = `${group.message.toWellFormed() || "several errors"}: ${[...new Set(failures.map((each) => each.message))].slice(0, 3).join("; ")}`;
+  const links = codesOf(group).map((code) => {
+    const i = members.findIndex((member) => codesOf(member).includes(code));
+    let source = failures[i];
+    while (source && source.code !== code) source = source.cause;
+    return { message: failures[i]?.message ?? code, code, data: source?.data };
+  });
+  return { message, cause: links.reduceRight((cause, link) => ({ ...link, cause }), failures[0]) };
+}
+
 /** Is failureOf for orchestrators and entities, where an unexpected exception is a bug. */
 export function failureOrBug(error: unknown, owner?: unknown): Failure {
-  return isDeliberate(error) ? failureOf(error, owner) : bugOf(error);
+  return isDeliberate(error) ? failureOf(error, owner, 0, true) : bugOf(error);
 }
 
 export function bugOf(error: unknown): Failure {
   const { message } = failureOf(error);
   const stack = isError(error) ? error.stack?.toWellFormed() : undefined;
-  const plain = !isError(error) || error.name === "Error";
+  const plain = !isError(error) || error.name === "Error" || isGroup(error);
   return { message: plain ? `${message} (to fail on purpose, throw an error of defineError)` : message, stack, at: lineIn(stack), bug: true };
 }
 
@@ -172,17 +187,19 @@ export function unfitOrBug(error: unknown): Failure {
   return error instanceof PayloadError ? { message: error.message, unfit: true } : bugOf(error);
 }
 
-export function isDeliberate(error: unknown): boolean {
-  for (let depth = 0; depth < maxCauses && isError(error); depth++, error = error.cause) {
-    if (error instanceof RepriseError) return error.code !== undefined || origins.has(error) || isDeliberate(error.cause);
+export function isDeliberate(error: unknown, depth = 0): boolean {
+  for (; depth < maxCauses && isError(error); depth++, error = error.cause) {
+    if (error instanceof RepriseError) return error.code !== undefined || origins.has(error) || isDeliberate(error.cause, depth + 1);
+    if (isGroup(error)) return error.errors.length > 0 && error.errors.every((member) => isDeliberate(member, depth + 1));
     if (error.constructor.name !== "Error") return false;
   }
   return false;
 }
 
-function codesOf(error: unknown): readonly string[] {
-  for (let depth = 0; depth < maxCauses && isError(error); depth++, error = error.cause) {
+function codesOf(error: unknown, depth = 0): readonly string[] {
+  for (; depth < maxCauses && isError(error); depth++, error = error.cause) {
     if (error instanceof RepriseError) return error.codes;
+    if (isGroup(error)) return [...new Set(error.errors.flatMap((member) => codesOf(member, depth + 1)))];
   }
   return [];
 }
@@ -196,6 +213,10 @@ function withDigits(data: unknown): unknown {
 
 function isOurs(error: Error): boolean {
   return error.name === "RepriseError" || error instanceof NonRetryable || error instanceof RetryAfter;
+}
+
+function isGroup(error: Error): error is AggregateError {
+  return error.name === "AggregateError" && Array.isArray((error as Partial<AggregateError>).errors);
 }
 
 function isError(value: unknown): value is Error {

@@ -5,8 +5,9 @@ import type { Failure } from "./frames.ts";
 import { ambient } from "./promises.ts";
 import { ownLineIn } from "./site.ts";
 
-/** No code throws these to say that its input is bad, as JSON.parse throws a SyntaxError. */
+/** The language throws these for wrong code. For bad input, it has others, as the SyntaxError of JSON.parse. */
 const mistakes = new Set<string | undefined>(["TypeError", "ReferenceError"]);
+const advice = "catching this does not help; test the value first, or throw an error of defineError to fail on purpose";
 
 let session: Session | undefined;
 let watching = false;
@@ -30,11 +31,28 @@ function connect(): Session {
   return session;
 }
 
-function mistakeOf({ data }: Debugger.PausedEventDataType): Failure | undefined {
+function mistakeOf({ data, callFrames }: Debugger.PausedEventDataType): Failure | undefined {
   const { className, description = "" } = (data ?? {}) as Partial<Runtime.RemoteObject>;
   const at = mistakes.has(className) ? ownLineIn(description) : undefined;
+  if (!at || (className === "TypeError" && isOnPurpose(description, callFrames[0]?.location))) return undefined;
   const stack = description.toWellFormed();
-  return at ? { message: stack.replace(/\n\s+at .*/s, ""), stack, at, bug: true } : undefined;
+  return { message: `${stack.replace(/\n\s+at .*/s, "")} (${advice})`, stack, at, bug: true };
+}
+
+/** By the top frame of an error's stack, which a rethrow keeps. The program's size bounds it. */
+const onPurpose = new Map<string | undefined, boolean>();
+
+/** Reports whether a TypeError was first thrown by the statement `throw new TypeError(…)`. */
+function isOnPurpose(stack: string, location: Debugger.Location | undefined): boolean {
+  const origin = /^\s+at .*:\d+:\d+\)?$/m.exec(stack)?.[0];
+  if (location && !onPurpose.has(origin)) {
+    const { scriptId, lineNumber, columnNumber } = location;
+    session?.post("Debugger.getScriptSource", { scriptId }, (error, result) => { // it answers at once
+      const line = error ? "" : result.scriptSource.split(/\r\n|[\n\r\u2028\u2029]/)[lineNumber] ?? "";
+      onPurpose.set(origin, /^throw (?:new )?TypeError\(/.test(line.slice(columnNumber)));
+    });
+  }
+  return onPurpose.get(origin) ?? false;
 }
 
 function check(error: Error | null): void {

@@ -51,7 +51,7 @@ type Callback = (fact: Frame) => Answer | undefined;
 
 const notDurable = "an orchestrator must not wait for real I/O, a real timer or a promise of its own; use an activity, o.sleep or o.waitUntil";
 const foundLate = '; the run has passed this line already, so a fix needs o.patched: see "I/O that is found late" in the README of the package';
-const notAwaited = "nothing awaits this call; await it at once, or start it with o.go or o.background";
+const notAwaited = "this call is not awaited at once; await it here, or use o.go to await it later, or o.background";
 const leftPending = "this still waits when its block returns; await the function that it is in, or use start or o.background";
 
 /** A member of a failed Promise.all that waits again after each cancellation would never end. */

@@ -55,7 +55,7 @@ export function waitFor<T = void>(execution: Execution, header: Header, at: stri
 }
 
 export function mustAwait<T>(execution: Execution, at: string, result: Promise<T>): Promise<T> {
-  return new Wait(result, execution.demand(at, "nothing awaits this; await it, or use start"));
+  return new Wait(result, execution.demand(at, "this is not awaited at once; await it here or in Promise.all, or use start, receive or o.timer to await it later"));
 }
 
 /** Runs a function beside its caller. The code must await it before the block returns. */

@@ -1,5 +1,5 @@
 // Values on their way to and from JSON. A value reaches code whole, or not at all.
-import { isDeepStrictEqual } from "node:util";
+import { isDeepStrictEqual, types } from "node:util";
 import { same, varies } from "./stability.ts";
 
 /** The part of [Standard Schema](https://standardschema.dev) that this package uses. */
@@ -170,15 +170,32 @@ export class Codec<S extends MaybeSchema> {
   /** Returns the JSON of a value, whether or not it fits. */
   stringify(value: unknown): string | undefined {
     if (value === undefined) return undefined;
-    const fault = faultOf(value, 0);
-    if (fault && !this.#restores(value)) throw new PayloadError(`${this.#what} cannot be stored as JSON: value${fault}`);
-    return JSON.stringify(value);
+    let fault = faultOf(value, 0);
+    if (fault && this.#role === "result") fault = faultOf((value = this.#strip(value)), 0);
+    if (!fault || this.#restores(value)) return JSON.stringify(value);
+    const advice = fault.endsWith(" instance of Date") ? "; give it the schema z.coerce.date(), or send a text" : "";
+    throw new PayloadError(`${this.#what} cannot be stored as JSON: value${fault}${advice}`);
+  }
+
+  /** Returns a result without the parts that JSON would change and that the schema does not read, such as the headers of a response. */
+  #strip(value: unknown): unknown {
+    if (!this.schema) return value;
+    try {
+      const { view, seen } = observed(value);
+      this.#validate(this.schema, view);
+      const stripped = seen();
+      const whole = this.#validate(this.schema, value);
+      return whole.issues || isDeepStrictEqual(this.#validate(this.schema, stripped), whole) ? stripped : value;
+    } catch {
+      return value; // the caller reports its fault
+    }
   }
 
   /** Reports whether the schema undoes what JSON does to the value, as one that makes a Date from a text. */
   #restores(value: unknown): boolean {
     try {
-      return isDeepStrictEqual(this.decode(JSON.parse(JSON.stringify(value, wellFormed))), value);
+      const restored = this.decode(JSON.parse(JSON.stringify(value, wellFormed)));
+      return isDeepStrictEqual(restored, value) || (!!this.schema && isDeepStrictEqual(restored, this.#read(this.schema, value)));
     } catch {
       return false; // the caller reports the fault of the value
     }
@@ -300,6 +317,35 @@ function droppedFields(raw: unknown, kept: unknown, path: string, found: Field[]
     }
   }
   return found;
+}
+
+/**
+ * Returns a view of any value. After the view has been read, seen returns the value in plain objects, without the unread fields
+ * that JSON would change. An object stays whole if none of its fields was asked for.
+ */
+function observed(value: unknown): { view: unknown; seen: () => unknown } {
+  const opaque = types.isDate(value) || types.isMap(value) || types.isSet(value) || types.isPromise(value) || ArrayBuffer.isView(value);
+  if (typeof value !== "object" || value === null || opaque || !faultOf(value, 0)) return { view: value, seen: () => value };
+  if (Array.isArray(value)) {
+    const items = Array.from(value, observed);
+    return { view: items.map(({ view }) => view), seen: () => items.map(({ seen }) => seen()) };
+  }
+  const asked = new Map<string, ReturnType<typeof observed>>();
+  const ask = (key: string | symbol): unknown => {
+    const item: unknown = Reflect.get(value, key);
+    if (typeof key === "symbol" || key === "then" || (key in Object.prototype && !Object.hasOwn(value, key))) return item;
+    return asked.getOrInsertComputed(key, () => observed(item)).view;
+  };
+  return {
+    view: new Proxy(Object.setPrototypeOf({ ...value }, Reflect.getPrototypeOf(value)) as object, {
+      get: (_, key) => ask(key),
+      has: (_, key) => (ask(key), key in value),
+    }),
+    seen: () => (asked.size === 0 ? value : Object.fromEntries<unknown>([
+      ...Object.entries(value).filter(([key, item]) => asked.has(key) || !faultOf(item, 0)),
+      ...asked.entries().filter(([key]) => key in value).map(([key, { seen }]) => [key, seen()] as const),
+    ])),
+  };
 }
 
 /** Returns a copy of a JSON value that notes in asked, for each object of the original, which keys somebody looks up. */

@@ -7,7 +7,7 @@ import { type AddressInfo, connect, createServer as createSocketServer, type Soc
 import { after, test } from "node:test";
 import { setTimeout as realSleep } from "node:timers/promises";
 import { runInThisContext } from "node:vm";
-import { Activity, Canceled, defineError, ExternalEvent, type Orchestration, Orchestrator, Saga, type Schema, unchecked } from "@reprise-run/sdk";
+import { Activity, Canceled, defineError, ExternalEvent, isOutcomeUnknown, type Orchestration, Orchestrator, OutcomeUnknown, Saga, type Schema, unchecked } from "@reprise-run/sdk";
 import { TestNode } from "@reprise-run/sdk/testing";
 import { z } from "zod";
 import { assertNamesLine } from "./support.ts";
@@ -69,12 +69,12 @@ function parks(name: string, why: RegExp, steps: string[], code: (o: Orchestrati
   });
 }
 
-parks("a forgotten await", /await it, or use start/, [], async (o) => {
+parks("a forgotten await", /not awaited at once.*use start/, [], async (o) => {
   Charge.call(o, order); // here: a forgotten await
   await Refund.call(o, order);
 });
 
-parks("a forgotten sleep", /await it, or use start/, [], (o) => {
+parks("a forgotten sleep", /not awaited at once.*use start/, [], (o) => {
   o.sleep("1h"); // here: a forgotten sleep
 });
 
@@ -107,12 +107,12 @@ parks("a forgotten chain", /still waits/, [], (o) => {
   query().then(() => Charge.call(o, order)); // here: a forgotten chain
 });
 
-parks("a chain that ends a call", /nothing awaits this call/, [], async (o) => {
+parks("a chain that ends a call", /this call is not awaited at once/, [], async (o) => {
   Charge.call(o, order).then(() => o.log.info("paid")); // here: a chain that ends a call
   await Refund.call(o, order);
 });
 
-parks("a chain that ends a helper", /nothing awaits this call/, [], async (o) => {
+parks("a chain that ends a helper", /this call is not awaited at once/, [], async (o) => {
   const pay = async () => await Charge.call(o, order);
   pay().catch(() => o.log.info("not paid")); // here: a chain that ends a helper
   await Refund.call(o, order);
@@ -120,7 +120,7 @@ parks("a chain that ends a helper", /nothing awaits this call/, [], async (o) =>
 
 const missing = undefined as unknown as typeof order;
 
-parks("a mistake before a catch", /TypeError: Cannot read/, ["charge"], async (o) => {
+parks("a mistake before a catch", /TypeError: Cannot read.*catching this does not help; test the value/, ["charge"], async (o) => {
   try {
     await Charge.call(o, order);
     return missing.cents; // here: a mistake before a catch
@@ -140,6 +140,55 @@ parks("a mistake before a finally", /TypeError: Cannot convert/, ["charge"], asy
   } finally {
     await Refund.call(o, order);
   }
+});
+
+parks("a mistake in the arguments of a throw", /TypeError: Cannot read/, [], async (o) => {
+  try {
+    throw new TypeError(`${missing.cents} is too much`); // here: a mistake in the arguments of a throw
+  } catch {
+    await Refund.call(o, order);
+  }
+});
+
+test("the code may catch a TypeError that it throws itself, also after a rethrow", async () => {
+  const check = (seats: number) => {
+    if (!Number.isInteger(seats)) throw new TypeError("seats must be an integer");
+  };
+  const book = async (o: Orchestration) => {
+    try {
+      check(1.5);
+    } catch (error) {
+      await o.sleep("1s");
+      throw error;
+    }
+  };
+  assert.equal(await run((o) => book(o).catch(() => "rejected")), "rejected");
+});
+
+test("an AggregateError of answers fails the saga, and keeps their codes", async () => {
+  const Full = defineError("full", { data: z.number() });
+  const ledger: string[] = [];
+  await assert.rejects(run((o) => Saga.run(o, async (saga) => {
+    await saga.call(Charge, Refund, order);
+    const declined = await Decline.call(o).catch((error: unknown) => error);
+    const group = new AggregateError([new Full("no seat", { data: 7 }), declined, new OutcomeUnknown("lost")], "book");
+    assert.ok(isOutcomeUnknown(group));
+    throw group;
+  }), ledger), (error) => {
+    assert.ok(error instanceof Full && error instanceof Declined && isOutcomeUnknown(error), String(error));
+    assert.equal(error.data, 7);
+    assert.match(error.message, /book: no seat; .*declined; lost/);
+    return true;
+  });
+  assert.deepEqual(ledger, ["charge", "refund"]);
+});
+
+parks("an AggregateError with a bug", /throw an error of defineError/, [], () => {
+  throw new AggregateError([new Declined(), new RangeError("a bug")]); // here: an AggregateError with a bug
+});
+
+parks("an empty AggregateError", /throw an error of defineError/, [], () => {
+  throw new AggregateError([]); // here: an empty AggregateError
 });
 
 test("the code may catch the errors with which built-in functions and libraries refuse its data", async () => {

@@ -87,3 +87,28 @@ test("a result is sent without the fields that its schema does not know", () => 
     assert.equal(outputOf(whole).trim('{"id":1,"usage":5}'), '{"id":1,"usage":5}');
   }
 });
+
+test("a result may have anything in the fields that its schema does not know", () => {
+  const sent = (schema: Schema, value: unknown) => outputOf(schema).trim(outputOf(schema).stringify(value));
+  const known = z.object({ id: z.string(), until: z.coerce.date().optional() });
+  class Answer {
+    readonly #id = "x";
+    self = this;
+    get id() {
+      return this.#id;
+    }
+  }
+  for (const extra of [new Date(0), Buffer.from("a"), new Headers(), new Answer(), new Map(), 1n, NaN, () => 1]) {
+    assert.equal(sent(z.array(known), [Object.freeze({ id: "x", extra })]), '[{"id":"x"}]');
+    assert.equal(sent(known.transform(({ id }) => ({ key: id })), { id: "x", extra }), '{"id":"x"}');
+    assert.equal(sent(known, { id: "x", until: new Date(0), usage: 5, extra }), '{"id":"x","until":"1970-01-01T00:00:00.000Z"}');
+    assert.equal(sent(known, { key: "x", extra }), '{"key":"x"}'); // it does not fit, and a repaired schema can read it
+    for (const keeps of [known.loose(), known.extend({ extra: z.unknown() }), z.custom((value) => "id" in (value as object))]) {
+      assert.throws(() => sent(keeps, { id: "x", extra }), /cannot be stored as JSON: value\.extra/);
+    }
+  }
+  assert.equal(sent(known, new Answer()), '{"id":"x"}');
+  assert.equal(sent(z.object({ status: z.number() }), new Response()), '{"status":200}');
+  assert.throws(() => sent(z.record(z.string(), z.string()), new Headers({ a: "b" })), /instance of Headers/);
+  assert.throws(() => sent(z.object({ at: z.date() }), { at: new Date(0) }), /value\.at is an instance of Date; .*z\.coerce\.date\(\)/);
+});
