@@ -55,7 +55,7 @@ var Table = []Action{
 		Unfit:  ". Only an orchestration that has ended can be purged.",
 		Effect: "They are deleted with their histories, and their IDs can be used again."},
 	{Name: "let-fail", Statuses: open, OnlyParked: true, Danger: true,
-		Effect: "Those that are parked for a panic, or for the nondeterminism error of an SDK, fail. Their sagas undo their steps."},
+		Effect: "Those that are parked for a panic, or for the nondeterminism error of an SDK, fail. Their sagas undo their steps. In TypeScript and Python, catch, except and finally run no steps."},
 	{Name: "retry", Statuses: open, Activities: true, Repeatable: true,
 		Effect: "Their activities that have failed, and wait for another attempt or a repair, are tried now."},
 	{Name: "resolve", Statuses: open, Activities: true, Outcome: true, Payloads: true, Danger: true,

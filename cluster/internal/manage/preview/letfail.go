@@ -18,7 +18,8 @@ func (s *consequences) ofLetFail(in api.Instance) {
 	if in.OnWorker {
 		s.add("A worker runs it again. If its code still does not fit the history, it fails.")
 	} else {
-		s.add("Its code runs again. If it still panics, it cleans up, its sagas undo their steps, and it fails.")
+		s.add("Its code runs again. If it still panics, its sagas undo their steps, and it fails.")
+		s.add("In TypeScript and Python, catch, except and finally run no steps.")
 		s.add("If the panic is in an update handler, only that update fails.")
 	}
 	if in.Status == history.Suspended {

@@ -18,7 +18,8 @@ func LetFailCommand(p *cli.Program) *cobra.Command {
 		Short: "Let an orchestration or an operation fail that is parked for a panic",
 		Long: `Let an orchestration fail that is parked for a panic, or because its code in one of
 Microsoft's SDKs no longer matches its history. Its code runs again and is not parked, so its
-sagas undo their steps. If an update handler has panicked, only that update fails.
+sagas undo their steps. In TypeScript and Python, catch, except and finally run no steps.
+If an update handler has panicked, only that update fails.
 
 With the ID of an entity, only the operation fails that has panicked. The others then run.
 
