@@ -100,12 +100,20 @@ func decodeWhole(c Codec, what string, p history.Payload, into any, check *field
 // decodeMessage is decodeWhole for an event or an update. There, an empty object is another way to send no data.
 func decodeMessage(c Codec, what string, p history.Payload, into any) error {
 	if err := decodeWhole(c, what, p, into, nil); err != nil || isCustom(c) {
-		return err
+		return orEmptyObject(what, into, err)
 	}
 	if field := fields.PlanOf(reflect.TypeOf(into).Elem()).MissingInEmpty(plainOf(c, p)); field != "" {
 		return decodeError(what, into, fmt.Errorf("it is empty; use omitzero if the field %q may be missing", field))
 	}
 	return nil
+}
+
+// orEmptyObject takes the error of [decodeWhole] for a message. One without data counts as {} if that fits.
+func orEmptyObject(what string, into any, err error) error {
+	if errors.Is(err, errNoValue) && decodeMessage(JSON, what, history.Payload("{}"), into) == nil {
+		return nil
+	}
+	return err
 }
 
 // readStored decodes the input of the orchestrator, or a result. It does not return if that does not fit and strict is

@@ -14,7 +14,7 @@ type hosted struct{ o *Orchestration }
 
 func (h hosted) Handle() any { return h.o.h }
 
-func (h hosted) CheckValues(fits func(internalapi.Message, any) error) { h.o.fits = fits }
+func (h hosted) CheckValues(fits func(internalapi.Message, any) ([][]any, error)) { h.o.fits = fits }
 
 // isHosted reports whether the code is in another language.
 func (r *running) isHosted() bool { return r.fits != nil }

@@ -33,6 +33,9 @@ func init() {
 			code.fits = fits
 		}
 	}
+	internalapi.DeclareMessage = func(m internalapi.Message, schema any) {
+		declaredMessages.AddSchema(messageKey(messageWhat(m)), schema)
+	}
 	internalapi.AroundSetups = func(r any, around func(any, string, func())) { r.(*Registry).aroundSetups = around }
 	internalapi.PromisesOf = func(r any, activity string) history.Promises { return r.(*Registry).promisesOf(activity) }
 	internalapi.StepOf = func(d any) internalapi.Step { return d.(descriptor).untyped().fakedStep() }

@@ -2,9 +2,12 @@ package reprise
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprise-run/reprise/engine"
@@ -17,7 +20,7 @@ import (
 
 // An event or an update that does not [fit] goes back to its sender, or is skipped, and the history says so. But code does
 // not drop a field that another release declares: then the run waits for that. Nodes know the releases, and name those
-// fields with each turn.
+// fields with each turn. Nor does a replay drop a field that the first reading has kept; the history has what that needs.
 
 // decoded is a message with a pointer to its value.
 type decoded struct {
@@ -26,7 +29,7 @@ type decoded struct {
 }
 
 // screened is the caller of a handler whose input [Orchestration.refusesMisfit] has seen.
-type screened struct{}
+type screened struct{ wholeValues bool }
 
 // tryMessage decodes a message as a t, unseen by the code. what names the value in errors.
 func (o *Orchestration) tryMessage(m internalapi.Message, what string, data history.Payload, t reflect.Type) (value any, err error) {
@@ -40,7 +43,7 @@ func (o *Orchestration) tryMessage(m internalapi.Message, what string, data hist
 		c.ParkLater("decode the "+what, errors.Unwrap(err))
 	}
 	if err == nil && o.fits != nil {
-		if misfit := o.fits(m, value); misfit != nil {
+		if _, misfit := o.fits(m, value); misfit != nil {
 			err = &PayloadError{what, misfit}
 		}
 	}
@@ -61,7 +64,7 @@ func (f *future) skipMisfits(m internalapi.Message, part string, t reflect.Type)
 			switch {
 			case err == nil && o.h.Rules().HasWholeValues() && !isCustom(o.codec): // the log must see the calls of another codec
 				f.fitting = &decoded{data, value}
-			case dropsField(err) && o.messageLoss(f.what, data, t, fields.NonNull) != nil:
+			case (dropsField(err) || err != nil && o.isHosted()) && o.messageLoss(f.what, data, t, fields.NonNull) != nil:
 				return nil // the run waits for the release that knows the field
 			}
 			return FailureOf(o.codec, err)
@@ -113,10 +116,12 @@ var declaredMessages fields.Catalog
 
 // declareMessage returns what errors call the message.
 func declareMessage(kind, name string, t reflect.Type) (what string) {
-	what = fmt.Sprintf("%s %q", kind, name)
+	what = messageWhat(internalapi.Message{Kind: kind, Name: name})
 	declaredMessages.Add(messageKey(what), t)
 	return what
 }
+
+func messageWhat(m internalapi.Message) string { return fmt.Sprintf("%s %q", m.Kind, m.Name) }
 
 // messageKey is the same for all spellings of a name.
 func messageKey(what string) string { return strings.ToLower(what) }
@@ -127,13 +132,24 @@ func (o *Orchestration) messageLoss(what string, data history.Payload, t reflect
 	if all == nil || o.hasOldRules() {
 		return nil
 	}
+	paths := all.Of(messageKey(what), o.h.Quiet())
+	if len(paths) == 0 {
+		return nil
+	}
+	if o.isHosted() {
+		dropped, _ := o.droppedByGuest(what, data)
+		for _, d := range dropped {
+			if name, found := d.Among(paths, rule); found {
+				return unknownField(name, "")
+			}
+		}
+		return nil
+	}
 	check := newFieldCheck(o.registry, t, what)
 	if check == nil {
 		return nil
 	}
-	if check.only = all.Of(messageKey(what), o.h.Quiet()); len(check.only) == 0 {
-		return nil
-	}
+	check.only = paths
 	value := reflect.New(t).Interface()
 	err := recovered(func() error { return decodePayload(check.codec, what, data, value) })
 	if err == nil {
@@ -146,9 +162,81 @@ func (o *Orchestration) messageLoss(what string, data history.Payload, t reflect
 
 // parkAtLoss does not return if the orchestrator would drop a field of a message.
 func (o *Orchestration) parkAtLoss(what string, data history.Payload, t reflect.Type) {
-	if err := o.messageLoss(what, data, t, fields.NonEmpty); err != nil {
+	err := o.messageLoss(what, data, t, fields.NonEmpty)
+	if err == nil {
+		err = o.lossSinceFirstReading(what, data, t)
+	}
+	if err != nil {
 		codecs.Of(o.codec).Park("read the "+what, err)
 	}
+}
+
+// lossSinceFirstReading notes the fields that the code drops from a new message. In a replay, it returns an error for any other.
+func (o *Orchestration) lossSinceFirstReading(what string, data history.Payload, t reflect.Type) error {
+	if !o.h.Rules().HasWholeValues() || !o.h.MayDecide() || isCustom(o.codec) {
+		return nil
+	}
+	dropped := o.droppedFields(what, data, t)
+	if len(dropped) == 0 {
+		return nil
+	}
+	slices.SortFunc(dropped, func(a, b fields.Dropped) int { return strings.Compare(a.Path, b.Path) })
+	log, key, rule := o.h.CodecLog(), messageKey(what), fields.NonEmpty
+	if o.isHosted() {
+		rule = fields.NonNull // a default may be true, or any number
+	}
+	var paths []string
+	for _, d := range dropped {
+		if !o.h.Quiet() {
+			paths = append(paths, d.Path)
+		} else if d.Counts(rule) && !log.WasDropped(key, d.Path) {
+			return unknownField(d.Name, "")
+		}
+	}
+	log.NoteDropped(key, paths)
+	return nil
+}
+
+// droppedFields returns what the code drops of a message in JSON; nothing if that does not fit.
+func (o *Orchestration) droppedFields(what string, data history.Payload, t reflect.Type) []fields.Dropped {
+	switch {
+	case len(data) == 0:
+		return nil
+	case o.isHosted():
+		if dropped, fits := o.droppedByGuest(what, data); fits {
+			return dropped
+		}
+		return nil
+	case t == reflect.TypeFor[None]() && bytes.ContainsRune(plainOf(o.codec, data), '{'):
+		return []fields.Dropped{{}} // a later release may give the message a type
+	case !fields.In(t) || !fields.PlanOf(t).Scan(plainOf(o.codec, data)).MayDrop:
+		return nil
+	}
+	check, value := newFieldCheck(o.registry, t, what), reflect.New(t).Interface()
+	if check == nil || recovered(func() error { return decodePayload(check.codec, what, data, value) }) != nil {
+		return nil
+	}
+	trip, _ := roundTrip(check.codec, what, data, valueAt(value)) // it has no error that decoding lacks
+	return trip.Dropped(check.declared)
+}
+
+// droppedByGuest asks code in another language what it drops of a message.
+func (o *Orchestration) droppedByGuest(what string, data history.Payload) (dropped []fields.Dropped, fits bool) {
+	plain := json.RawMessage(plainOf(o.codec, data))
+	if !bytes.ContainsRune(plain, '{') || !json.Valid(plain) {
+		return nil, false
+	}
+	kind, quoted, _ := strings.Cut(what, " ")
+	name, _ := strconv.Unquote(quoted) // see [messageWhat]
+	all, misfit := o.fits(internalapi.Message{Kind: kind, Name: name}, &plain)
+	var payload any
+	if len(all) > 0 {
+		_ = json.Unmarshal(plain, &payload) // it only leaves out a number that is too large
+	}
+	for _, steps := range all {
+		dropped = append(dropped, fields.DroppedAt(payload, steps))
+	}
+	return dropped, misfit == nil
 }
 
 // refuseLoss refuses the updates of which a t would drop a field. They count as unhandled, so another release may take

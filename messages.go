@@ -15,8 +15,8 @@ import (
 // case-insensitive.
 //
 // A wait skips an event that does not fit T, and goes on; its timeout keeps running. Such data have another type, or an
-// unknown field beside a missing one. An event without data fits only [None], a pointer or an interface. To refuse more,
-// give T a method UnmarshalJSON. An event is also skipped if the codec fails on it three times, unless the error is
+// unknown field beside a missing one. An event without data fits [None], a pointer, an interface, and whatever {} fits.
+// To refuse more, give T a method UnmarshalJSON. An event is also skipped if the codec fails on it three times, unless the error is
 // [Transient] or a key is missing.
 //
 // A skipped event never comes back. The history has all of them, and the status the newest five.
@@ -220,7 +220,7 @@ func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
 //
 // The handler ends when the scope of o ends or is canceled. Later updates are refused.
 func (u Update[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
-	u.plain.handle(o, reflect.TypeFor[In](), reflect.TypeFor[Out](), payloadHandler(o.codec, u.plain.what(), screened{}, fn))
+	u.plain.handle(o, reflect.TypeFor[In](), reflect.TypeFor[Out](), payloadHandler(o.codec, u.plain.what(), screened{o.h.Rules().HasWholeValues()}, fn))
 }
 
 func (u update) handle(o *Orchestration, inType, outType reflect.Type, fn func(history.Payload) (history.Payload, *history.Failure)) {

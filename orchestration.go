@@ -50,7 +50,7 @@ type running struct {
 	ids      uint64
 	rand     *rand.Rand
 	// fits is the check of [hosted.CheckValues]; nil for code in Go.
-	fits func(m internalapi.Message, value any) error
+	fits func(m internalapi.Message, value any) (dropped [][]any, misfit error)
 	// root is the scope of the whole orchestration.
 	root *scope
 	// main is the branch of the orchestrator's own function.

@@ -58,6 +58,9 @@ func textOf(body history.Body, about topic) string {
 		if why, ok := strings.CutPrefix(b.Patch, patches.RefusedResult); ok {
 			return "result refused: " + why
 		}
+		if strings.HasPrefix(b.Patch, patches.DroppedFields) {
+			return "extra fields of a message dropped"
+		}
 		if history.EditionOf(b) > 0 {
 			return "rules of the run recorded"
 		}

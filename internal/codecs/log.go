@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Log makes a replay see the errors of the codec that the first run saw, and no others. Each error becomes a note
@@ -31,6 +32,7 @@ type Log struct {
 	notes   []string               // to be recorded
 	unnoted *Error                 // the first error without a note that the code has seen
 	outage  *Error                 // see [Log.Outage]
+	dropped map[uint32]bool        // see [Log.NoteDropped]
 }
 
 // Mode says what the execution does.
@@ -64,7 +66,9 @@ func (l *Log) take(note string) {
 		l.unnoted = nil
 		l.strict.Store(true)
 	default:
-		if e := parseNote(note); strings.HasPrefix(e.key, sharedKey) {
+		if digests, ok := strings.CutPrefix(note, patches.DroppedFields); ok {
+			l.takeDropped(digests)
+		} else if e := parseNote(note); strings.HasPrefix(e.key, sharedKey) {
 			set(&l.shared, e.key, e)
 		} else {
 			set(&l.noted, e.key, e)

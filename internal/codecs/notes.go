@@ -32,7 +32,9 @@ const (
 const maxMarks = 4
 
 // IsNote reports whether a patch is a note of a [Log].
-func IsNote(patch string) bool { return strings.HasPrefix(patch, notePrefix) }
+func IsNote(patch string) bool {
+	return strings.HasPrefix(patch, notePrefix) || strings.HasPrefix(patch, patches.DroppedFields)
+}
 
 // TextOf returns the text of the error that a decision records, or "".
 func TextOf(decision history.Body) string {

@@ -17,23 +17,33 @@ const maxNameBytes = 64 << 10
 
 // Catalog has the types with which a program declares its messages. It is safe for concurrent use. The zero value is ready.
 type Catalog struct {
-	mu    sync.Mutex // guards the fields below
-	types map[string][]reflect.Type
+	mu    sync.Mutex       // guards the fields below
+	types map[string][]any // each is a reflect.Type, or the paths of a type in another language
 	bytes int
 }
 
 // Add notes a declaration. One message may have several.
 func (c *Catalog) Add(message string, t reflect.Type) {
-	if !In(t) {
-		return
+	if In(t) {
+		c.add(message, t)
 	}
+}
+
+// AddSchema is [Catalog.Add] for a JSON Schema that was decoded without a type.
+func (c *Catalog) AddSchema(message string, schema any) {
+	if paths := pathsInSchema(schema); len(paths) > 0 {
+		c.add(message, strings.Join(paths, " "))
+	}
+}
+
+func (c *Catalog) add(message string, t any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.bytes+len(message) > maxNameBytes || slices.Contains(c.types[message], t) {
 		return
 	}
 	if c.types == nil {
-		c.types = make(map[string][]reflect.Type)
+		c.types = make(map[string][]any)
 	}
 	c.types[message] = append(c.types[message], t)
 	c.bytes += len(message)
@@ -47,8 +57,12 @@ func (c *Catalog) Describe(inJSON bool) map[string]string {
 	for message, types := range c.types {
 		lines := make(map[string]bool)
 		for _, t := range types {
+			if line, ok := t.(string); ok {
+				lines[line] = true
+				continue
+			}
 			paths, s := make(map[string]bool), sampler{open: make(map[reflect.Type]bool), anyCodec: !inJSON}
-			addPaths(paths, "", s.of(t))
+			addPaths(paths, "", s.of(t.(reflect.Type)))
 			delete(paths, "")
 			lines[strings.Join(slices.Sorted(maps.Keys(paths)), " ")] = true
 		}

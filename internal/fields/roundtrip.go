@@ -65,14 +65,23 @@ func (t RoundTrip) AddsValue(d *Declared) bool {
 	return false
 }
 
-// missingField looks for a field at any depth of whole that part lacks, and whose value counts. Both are decoded
-// without a type. It returns the first by name, and no path, because the keys of maps may be secret.
-// With d, it overlooks what the type ignores, spells in another way, omits, moves within a list, or has decoded into another form.
+// missingField returns the first of [missingFields] by name, and no path, because the keys of maps may be secret.
 func missingField(part, whole any, rule Rule, d *Declared) (first string, found bool) {
+	for _, f := range missingFields(part, whole, rule, d) {
+		if !found || f.Name < first {
+			first, found = f.Name, true
+		}
+	}
+	return first, found
+}
+
+// missingFields returns the fields at any depth of whole that part lacks, and whose values count. Both are decoded without a type.
+// With d, it overlooks what the type ignores, spells in another way, omits, moves within a list, or has decoded into another form.
+func missingFields(part, whole any, rule Rule, d *Declared) (all []Dropped) {
 	if d != nil && part != nil && reflect.TypeOf(part) != reflect.TypeOf(whole) {
 		items, isList := whole.([]any)
 		if !isList || !d.isPlainArray() || rule == OnReplay {
-			return "", false
+			return nil
 		}
 		part = slices.Repeat([]any{part}, len(items)) // omitzero has left out the array, and so each of its items
 	}
@@ -88,15 +97,23 @@ func missingField(part, whole any, rule Rule, d *Declared) (first string, found 
 		if !ok {
 			inner, ok = below.keptIn(kept, name)
 		}
-		missing := !ok && !ignored && (kept == nil || rule.counts(value)) // an unknown case of a oneof becomes null
+		var missing []Dropped
 		if ok {
-			name, missing = missingField(inner, value, rule, below)
+			missing = missingFields(inner, value, rule, below)
+		} else if !ignored && (kept == nil || rule.counts(value)) { // an unknown case of a oneof becomes null
+			missing = []Dropped{{Name: name, value: value}}
 		}
-		if missing && (!found || name < first) && (d == nil || !isList || !hasItem(value)) {
-			first, found = name, true
+		if len(missing) == 0 || d != nil && isList && hasItem(value) {
+			continue
+		}
+		for _, f := range missing {
+			if _, isItem := whole.([]any); !isItem {
+				f.Path = segment(name) + f.Path
+			}
+			all = append(all, f)
 		}
 	}
-	return first, found
+	return all
 }
 
 // itemsOf returns a function that reports whether a list has an item at any position.

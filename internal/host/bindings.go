@@ -21,6 +21,14 @@ type bindings struct {
 	Entities      []entitySpec       `json:"entities"`
 	Queues        []queueSpec        `json:"queues"`
 	Schedules     []scheduleSpec     `json:"schedules"`
+	Messages      []messageSpec      `json:"messages"`
+}
+
+// messageSpec declares an event or an update.
+type messageSpec struct {
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`
+	Schema any    `json:"schema"`
 }
 
 // bind returns a registry whose functions call the guest, or all that is wrong with the bindings.
@@ -52,6 +60,9 @@ func (s *session) bind(b bindings, grace *span) (*reprise.Registry, error) {
 		} else {
 			reprise.DeclareQueue(r, q)
 		}
+	}
+	for _, m := range b.Messages {
+		internalapi.DeclareMessage(internalapi.Message{Kind: m.Kind, Name: m.Name}, m.Schema)
 	}
 	for _, spec := range b.Schedules {
 		note("schedule", spec.Name, spec.declare(r))

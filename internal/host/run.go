@@ -1,6 +1,7 @@
 package host
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -30,6 +31,7 @@ type run struct {
 
 	conditions map[int]*bool // of each "until" that waits
 	errors     errorTable
+	verdict    *fitAnswer // the last one, until the code runs again; it may be nil
 	// unanswered counts the commands that will get a "resume", and open the blocks whose functions have not returned.
 	unanswered, open int
 	// bugs counts the steps that a panic has cut short, and lastBug describes the newest. The run goes on after one only to fail.
@@ -84,6 +86,7 @@ func (r *run) exchange(f fact) (commands []frame, idle frame) {
 	if self := r.engine.Self(); r.execution != self.Execution && !readOnly {
 		r.execution, f.Info = self.Execution, r.info()
 	}
+	r.verdict = nil
 	commands, idle = r.talk.exchange(f.frame)
 	switch {
 	case idle.Err == nil, f.Op == "handle" && !idle.Err.Bug:
@@ -150,12 +153,28 @@ func (r *run) info() runInfo {
 }
 
 // messageFits asks the guest about an event, an update or a result from outside, before a wait or a handler gets it.
-func (r *run) messageFits(m internalapi.Message, value any) error {
-	_, idle := r.talk.guest.ask(frame{Op: "fits", Run: r.talk.number, Kind: m.Kind, Name: m.Name, body: *value.(*json.RawMessage)})
-	if idle.Err != nil && idle.Err.Unfit { // a bug comes again when the code gets the value, and parks the run there
-		return errors.New(idle.Err.Message)
+func (r *run) messageFits(m internalapi.Message, value any) (dropped [][]any, misfit error) {
+	body := *value.(*json.RawMessage)
+	if v := r.verdict; v != nil && v.message == m && bytes.Equal(v.body, body) {
+		return v.dropped, v.misfit
 	}
-	return nil
+	_, idle := r.talk.guest.ask(frame{Op: "fits", Run: r.talk.number, Kind: m.Kind, Name: m.Name, body: body})
+	if idle.Err != nil && idle.Err.Unfit { // a bug comes again when the code gets the value, and parks the run there
+		dropped, misfit = [][]any{{}}, errors.New(idle.Err.Message)
+	}
+	if idle.body != nil {
+		refuseIf(json.Unmarshal(idle.body, &dropped))
+	}
+	r.verdict = &fitAnswer{m, body, dropped, misfit}
+	return dropped, misfit
+}
+
+// fitAnswer is an answer to "fits".
+type fitAnswer struct {
+	message internalapi.Message
+	body    json.RawMessage
+	dropped [][]any
+	misfit  error
 }
 
 func sourceOf(c frame) engine.Source { return engine.Source{At: c.At, Doing: cmp.Or(c.Kind, c.Op)} }

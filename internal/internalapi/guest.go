@@ -30,8 +30,9 @@ type Message struct{ Kind, Name string }
 type Hosted interface {
 	// Handle returns the *engine.Handle.
 	Handle() any
-	// CheckValues sets a further check for each message, and for a result from outside.
-	CheckValues(fits func(m Message, value any) error)
+	// CheckValues sets a further check for each message, and for a result from outside. It also returns the fields
+	// that the code drops, each as the keys and indexes that lead to it.
+	CheckValues(fits func(m Message, value any) (dropped [][]any, misfit error))
 	// Park lets the run wait for code that a stored value fits. It does not return.
 	Park(what string, misfit error)
 	// GoBeside is o.Go for a coroutine that was started with o. The new one is its sibling, so chains of them do not get deeper.
@@ -50,6 +51,9 @@ var Host func(orchestration any) Hosted
 
 // CheckStates sets a further check of preflight for the states of an entity that a *reprise.Registry binds.
 var CheckStates func(registry any, entity string, fits func(state any) error)
+
+// DeclareMessage tells other releases the fields of an event or an update in another language. schema is a JSON Schema.
+var DeclareMessage func(m Message, schema any)
 
 // AroundSetups lets a *reprise.Registry call around when it computes the queue and the tags of a run. o is the
 // *reprise.Orchestration, input names its input, and compute does the work. Call it before the first binding.

@@ -231,6 +231,9 @@ var scenes = map[string]scene{
 		marker: true, messages: []history.Body{raised("yes", "1")}, recordedWith: []reprise.RegistryOption{reprise.WithCodec(brokenCodec{reprise.JSON})},
 		code: func(o *reprise.Orchestration) error { return errorOf(yes.Await(o)) },
 	},
+	patches.DroppedFields: {marker: true, messages: []history.Body{raised("yes", `{"Who":"ann","trace":{"id":1}}`)}, code: func(o *reprise.Orchestration) error {
+		return errorOf(reprise.NewEvent[struct{ Who string }]("yes").Await(o))
+	}},
 	patches.DefaultVersion: {marker: true, code: func(o *reprise.Orchestration) error { // what the executor does in place of the user's code
 		if !o.Patched(patches.DefaultVersion) {
 			return nil

@@ -116,12 +116,14 @@ export class Dispatcher {
     this.#host.write(frame);
   }
 
-  #fits({ header: { run = 0, kind = "", name = "" }, body }: Frame): undefined {
+  #fits({ header: { run = 0, kind = "", name = "" }, body }: Frame): string | undefined {
     const { activities, operations } = this.#bindings;
     const codec = kind === "state"
       ? operations.values().find(({ descriptor }) => descriptor.entity.name === name)?.descriptor.entity.state
       : this.#runs.get(run)?.messages.get(`${kind} ${name}`) ?? (kind === "activity" ? activities.get(name)?.descriptor.output : undefined);
-    codec?.decode(parseBody(body));
+    if (kind !== "event" && kind !== "update") return void codec?.decode(parseBody(body));
+    const dropped = codec?.dropped(parseBody(body));
+    return dropped?.length ? JSON.stringify(dropped) : undefined;
   }
 
   #place({ header: { kind, name = "", version }, body }: Frame): string | undefined {

@@ -1,6 +1,7 @@
 // Events, queries, updates and streams.
 import { checkName, send, type Signature } from "./actions.ts";
 import type { Attempt } from "./attempt.ts";
+import { declareMessage } from "./declared.ts";
 import type { Sender, Sending } from "./entities.ts";
 import { failureOf, failureOrBug, Canceled, Timeout, unfitOrBug } from "./errors.ts";
 import type { Execution } from "./execution.ts";
@@ -23,6 +24,7 @@ export class ExternalEvent<S extends MaybeSchema = undefined> {
   constructor(name: string, { data }: { data?: S } = {}) {
     this.name = checkName(name);
     this.data = new Codec(data, "message", `the event ${name}`);
+    declareMessage("event", name, data);
   }
 
   /** Waits for the next event. After the timeout it returns undefined, and a later event is kept. */
@@ -47,7 +49,7 @@ export class ExternalEvent<S extends MaybeSchema = undefined> {
   tryReceive(o: Orchestration): Promise<Arrived<S>> {
     const { execution } = o;
     execution.messages.set(`event ${this.name}`, this.data);
-    const decode = (raw: unknown) => (raw as unknown[]).map((data) => this.#arrived(this.data.decode(data)))[0];
+    const decode = (raw: unknown) => (raw as unknown[]).map((data) => this.#arrived(this.#stored(data)))[0];
     return waitFor(execution, { op: "tryEvent", name: this.name }, here(), { decode });
   }
 
@@ -60,6 +62,16 @@ export class ExternalEvent<S extends MaybeSchema = undefined> {
     const execution = executionOf(o);
     execution.messages.set(`event ${this.name}`, this.data);
     return new Future(execution, { op: "event", name: this.name }, at, (raw) => this.data.decode(raw));
+  }
+
+  /** In the answer to tryEvent, null also stands for no data. */
+  #stored(data: unknown): unknown {
+    try {
+      return this.data.decode(data);
+    } catch (error) {
+      if (data !== null) throw error;
+      return this.data.decode(undefined);
+    }
   }
 
   #arrived(data: unknown): Arrived<S> {
@@ -120,6 +132,11 @@ export interface Asked<I extends MaybeSchema, O extends MaybeSchema> {
 
 /** Changes the variables of a run, and gets an answer. */
 export class Update<I extends MaybeSchema = undefined, O extends MaybeSchema = undefined> extends Question<I, O> {
+  constructor(name: string, signature: Signature<I, O> = {}) {
+    super(name, signature);
+    declareMessage("update", name, signature.input);
+  }
+
   /** Sets the function that does the update, until its block ends. It may start steps, but must not wait. */
   handle(o: Orchestration, fn: (input: Received<I>) => Returned<O>): void {
     this.#expect(o);

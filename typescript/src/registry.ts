@@ -1,5 +1,6 @@
 import { type Action, Activity, Orchestrator, type Placement } from "./actions.ts";
 import type { Attempt } from "./attempt.ts";
+import { describeMessages } from "./declared.ts";
 import type { EntityContext } from "./entities.ts";
 import { Operation, type OperationFunction } from "./operation.ts";
 import type { ActivityLimits, Queue, ScheduleOptions } from "./options.ts";
@@ -42,6 +43,7 @@ export class Bindings {
       entities: Array.from(operations, ([name, all]) => ({ name, operations: all.map(({ descriptor }) => descriptor.name) })),
       queues: this.queues,
       schedules: this.schedules,
+      messages: describeMessages(),
     };
     checkJson({ ...options, bindings }, "an option of the worker");
     return JSON.stringify({ ...options, bindings });

@@ -88,6 +88,16 @@ export class Codec<S extends MaybeSchema> {
     return value;
   }
 
+  /** Returns the keys and indexes that lead to each field that decode drops. */
+  dropped(raw: unknown): (string | number)[][] {
+    const fields = Map.groupBy(this.#unknownFields(raw, this.decode(raw)), ({ object }): unknown => object);
+    const below = (part: unknown, path: (string | number)[]): (string | number)[][] => {
+      const items: [string | number, unknown][] = Array.isArray(part) ? Array.from(part.entries()) : isPlain(part) ? Object.entries(part) : [];
+      return [...(fields.get(part) ?? []).map(({ key }) => [...path, key]), ...items.flatMap(([step, item]) => below(item, [...path, step]))];
+    };
+    return fields.size > 0 ? below(raw, []) : [];
+  }
+
   /** Returns the JSON of a result without the fields that the schema does not know. One that does not fit stays whole. */
   trim(json: string | undefined): string | undefined {
     if (json === undefined) return json;
@@ -125,6 +135,10 @@ export class Codec<S extends MaybeSchema> {
     if (verdict.issues && (raw === undefined || raw === null)) { // other languages have only one of the two
       const other = this.#validate(schema, raw === null ? undefined : null);
       if (!other.issues) verdict = other;
+    }
+    if (verdict.issues && raw === undefined && this.#role === "message") {
+      const empty = this.#validate(schema, {});
+      if (!empty.issues) verdict = empty;
     }
     if (verdict.issues) throw this.#unfit(verdict.issues.slice(0, 3).map(describe).join("; "));
     // Outside of an input, a dropped field counts only if its object has kept nothing.

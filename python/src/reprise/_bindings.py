@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Any, TypeAlias
 
 from ._connection import Header
+from ._dropped import describe_messages
 from ._entities import Entity, Operation
 from ._options import Queue, wire
 from ._steps import Activity, Orchestrator, Schedule
@@ -61,6 +62,7 @@ class Bindings:
             "entities": [{"name": name, "operations": operations} for name, operations in entities.items()],
             "queues": [wire(vars(queue)) for queue in self._queues],
             "schedules": [schedule._binding for schedule in self._schedules],
+            "messages": describe_messages(),
         }
 
     def program(self) -> str:

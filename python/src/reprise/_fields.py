@@ -50,6 +50,7 @@ class Reading:
     exact: bool = False  # a union looks for its best member
     replayed: bool = False  # an orchestrator gets it, so each reading must give the same
     own: bool = False  # the program's own code has returned it, so only another release can have had other fields
+    message: bool = False  # without data, it counts as {}
     ignored: frozenset[str] = frozenset()
 
     def inside(self, cls: type) -> "Reading":
@@ -81,7 +82,8 @@ class Reading:
 
 
 INPUT = Reading(whole=True)
-RESULT = MESSAGE = Reading()
+RESULT = Reading()
+MESSAGE = Reading(message=True)
 OWN_RESULT = Reading(own=True)
 
 

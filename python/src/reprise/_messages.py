@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from ._attempts import attempt
 from ._connection import Header
+from ._dropped import declare_message
 from ._errors import Canceled, Timeout, failure_of, is_answer
 from ._fields import MESSAGE, Reading, Unfit, replayed
 from ._futures import Future, Wait, waiting
@@ -33,7 +34,8 @@ class _Stored(Shape):
         self.data = data
 
     def read(self, data: Any, how: Reading) -> Any:
-        return [self.data.read(item, how) for item in data or ()]
+        absent: Any = None if self.data.optional or self.data.takes_null else {}  # null also stands for no data
+        return [self.data.read(absent if item is None else item, how) for item in data or ()]
 
 
 class Event(Typed, Generic[T]):
@@ -41,6 +43,7 @@ class Event(Typed, Generic[T]):
 
     def __init__(self, name: str) -> None:
         (self._data,) = self._declare(name, "Data")
+        declare_message("event", name, self._data)
 
     @overload
     def wait(self, o: Orchestration) -> Wait[T]: ...
@@ -162,6 +165,10 @@ class _Asking(Shape):
 
 class Update(_Question[In, Out]):
     """Changes the variables of a run, and answers: `set_price = Update[int, int]("set-price")`."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(name)
+        declare_message("update", name, self._input)
 
     def check(self, o: Orchestration, function: Callable[[In], None] | Callable[[], None]) -> None:
         """Sets a function that refuses an update by raising an error. It must only read."""

@@ -10,7 +10,8 @@ from typing import Any
 from ._bindings import Bindings
 from ._connection import Connection, Frame, Header, call_in, pack
 from ._context import own_copy
-from ._fields import INPUT, MESSAGE, Unfit, replayed
+from ._dropped import dropped_from, ignores_fields
+from ._fields import INPUT, Unfit, replayed
 from ._loop import bug_of, failed, watch
 from ._options import Place
 from ._orchestration import Orchestration
@@ -75,7 +76,7 @@ class Runs:
                 operation = self._bindings.operations[target["entity"], target["name"]]
                 return own_copy(self._context).run(operation._operate, header, body)
             case "fits":
-                return _reply(number, lambda: own_copy(self._context).run(self._check, header, body))
+                return own_copy(self._context).run(self._check, header, body)
             case "place":
                 return _reply(number, lambda: own_copy(self._context).run(self._place, header, body))
         raise ValueError(f"the host has sent the unknown frame {header['op']!r}")
@@ -94,14 +95,16 @@ class Runs:
 
     def _check(self, question: Header, body: bytes) -> bytes:
         kind, name = question["kind"], question["name"]
+        idle, shape = {"op": "idle", "to": question["to"]}, None
         try:
             if kind == "state":
                 self._bindings.entities[name]._state.load(body, INPUT)
             elif (run := self._runs.get(question.get("run", 0))) and (shape := run.messages.get((kind, name))):
-                shape.load(body, replayed(MESSAGE))
+                return pack(idle, dropped_from(shape, body))
         except Unfit as e:
-            raise Refused(unfit(e)) from None
-        return b""
+            # A class that ignores fields must not wait for a release that has them.
+            return pack(idle | {"err": unfit(e)}, b"[]" if shape and ignores_fields(shape) else b"")
+        return pack(idle)
 
     def _place(self, question: Header, body: bytes) -> bytes:
         name, bindings = question["name"], self._bindings

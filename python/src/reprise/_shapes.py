@@ -102,6 +102,9 @@ class Shape:
 
     def load(self, body: bytes, how: Reading) -> Any:
         if not body and not self.optional:
+            if how.message:
+                with contextlib.suppress(Unfit):
+                    return self.read({}, how)
             raise Unfit("there is no value")
         try:
             return self.read(from_json(body), how)
