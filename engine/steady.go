@@ -74,14 +74,14 @@ func (o *origins) tieFresh(key history.StepKey) {
 }
 
 // steadyForm returns a steady form of a text, which may be the text itself. standIn returns false for data. JSON
-// stays valid: a number without a stand-in becomes 0, and all other values are in strings.
+// stays valid: an empty stand-in is written as a number that no encoder writes, and all others are in strings.
 func steadyForm(text []byte, standIn func(v steady.Value, text []byte) (string, bool)) []byte {
 	var out []byte
 	copied := 0
 	for v := steady.Next(text, 0); v.From < v.To; v = steady.Next(text, v.To) {
 		if s, ok := standIn(v, text[v.From:v.To]); ok {
 			if out, copied = append(out, text[copied:v.From]...), v.To; s == "" {
-				out = append(out, '0')
+				out = append(out, "0e0"...)
 			} else {
 				out = append(append(append(out, '<'), s...), '>')
 			}

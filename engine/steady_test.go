@@ -58,8 +58,8 @@ func TestNewIDStandsForItsStep(t *testing.T) {
 func TestKeyLeavesOutAllTimes(t *testing.T) {
 	now := time.Date(2027, 1, 5, 9, 0, 0, 0, time.UTC)
 	for text, want := range map[string]string{
-		`["2027-01-05T09:17:22.5Z","2031-01-05T00:00:00+01:00"]`:             `["0","0"]`,
-		fmt.Sprint(now.Unix(), now.AddDate(1, 0, 0).UnixMilli(), 1234567890): "0 0 1234567890",
+		`["2027-01-05T09:17:22.5Z","2031-01-05T00:00:00+01:00"]`:             `["0e0","0e0"]`,
+		fmt.Sprint(now.Unix(), now.AddDate(1, 0, 0).UnixMilli(), 1234567890): "0e0 0e0 1234567890",
 		`["2027-01-05","0001-01-01T00:00:00Z",9223372036854775807]`:          `["2027-01-05","0001-01-01T00:00:00Z",9223372036854775807]`,
 	} {
 		if got := string(new(origins).withStandIns([]byte(text), now, nil)); got != want {
