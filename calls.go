@@ -105,8 +105,10 @@ func (a *attempts) fail(last error) {
 			t.outlasted = !a.o.h.Now().Before(a.requested.Add(cmp.Or(t.grace, a.o.grace())))
 		}
 	}
-	if t.unclear && !t.outlasted && a.about.Kind != history.WaitsForEntity {
-		t.gaveUp = a.o.h.Now()
+	if t.unclear && a.about.Kind != history.WaitsForEntity && !f.noEffect {
+		if t.gaveUp, a.o.lastGivenUp = a.o.h.Now(), f; t.outlasted && aborted {
+			t.gaveUp = a.requested
+		}
 	}
 	if t.follow(cmp.Or(t.grace, a.o.grace())); a.o.h.MayWait() || aborted {
 		t.watchAll(a.o)

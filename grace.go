@@ -71,23 +71,23 @@ func awaitEnd(o *Orchestration, grace time.Duration, all []*future) {
 	}
 }
 
-// awaitRequests begins the wait for the requests of steps whose outcome is unknown. A function that has given up on a
-// request returns, but the service may still be working on it. Nothing shows when that ends, so it gets the whole grace.
-func awaitRequests(o *Orchestration, grace time.Duration, all []*future) {
+// awaitRequests begins the wait for the requests of calls whose outcome is unknown, and returns a function that ends it. An
+// activity that has given up on a request returns, but the service may still be working on it. Nothing shows when that
+// ends, so it gets the whole grace.
+func awaitRequests(o *Orchestration, grace time.Duration, all []*future) (wait func()) {
 	var newest *trail
 	for _, f := range all {
-		if t := &f.trail; !f.noEffect && !t.gaveUp.IsZero() && (newest == nil || t.gaveUp.After(newest.gaveUp)) {
+		if t := &f.trail; !t.gaveUp.IsZero() && (newest == nil || t.gaveUp.After(newest.gaveUp)) {
 			newest = t
 		}
 	}
-	if newest == nil || !o.h.Rules().Corrected(patches.AwaitsRequests) {
-		return
+	waits := false
+	if newest != nil && o.h.Rules().Corrected(patches.AwaitsRequests) {
+		step := newest.lastBegun
+		step.Local = true
+		waits = o.h.AwaitStep(step, newest.gaveUp.Add(grace), func(bool) { waits = false })
 	}
-	step := newest.lastBegun
-	step.Local = true
-	if o.h.AwaitStep(step, newest.gaveUp.Add(grace), func(bool) { newest.awaited-- }) {
-		newest.awaited++
-	}
+	return func() { o.wait(func() bool { return !waits }) }
 }
 
 // trail is what the attempts of a future may have done, and may still do.
@@ -102,7 +102,7 @@ type trail struct {
 	awaited int
 	// unclear is true if an attempt that has failed may have acted.
 	unclear bool
-	// gaveUp is when such a call has failed, unless it is an operation. Its requests may outlive its functions.
+	// gaveUp is when such a call has failed, unless it is an operation or only reads. Its requests may outlive its functions.
 	gaveUp time.Time
 	// notBegun is true if the last attempt never began, and declined if it has failed without an effect after its
 	// cancellation.

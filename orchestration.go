@@ -64,6 +64,8 @@ type running struct {
 	lateSuccesses []*future
 	// besideUndo are such calls that have succeeded while the orchestrator's own function was undoing a saga.
 	besideUndo []*future
+	// lastGivenUp is the newest call whose trail has a time gaveUp, or nil.
+	lastGivenUp *future
 	// cleanupErrors are those of the steps that have failed to clean up after a cancellation or a failure.
 	cleanupErrors []error
 	// checks has the steps that a person must check.

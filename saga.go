@@ -376,8 +376,13 @@ func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaS
 			f.seen, f.unwanted, futures = true, true, append(futures, f) // the undo settles it, whatever its outcome is
 		}
 	}
-	awaitRequests(o, s.grace(o), futures)
+	mayUndo := futures
+	if o.lastGivenUp != nil && len(futures) < len(steps) { // a function of OnFailure may undo any call
+		mayUndo = append(slices.Clip(futures), o.lastGivenUp)
+	}
+	requestsEnd := awaitRequests(o, s.grace(o), mayUndo)
 	awaitEnd(o, s.grace(o), futures)
+	requestsEnd()
 	for i := len(steps) - 1; i >= 0; i-- {
 		if steps[i].future != nil && !steps[i].future.mayHaveActed() {
 			steps[i].future.withdrawCheck()

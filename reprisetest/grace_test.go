@@ -190,6 +190,7 @@ func TestUndoWaitsForARequestThatItsStepHasGivenUp(t *testing.T) {
 		"in a back-off":  {graceCharge.With(reprise.Retry(2, time.Hour)), "disconnects"},
 		"local activity": {graceCharge.With(reprise.Local()), "disconnects"},
 		"in a child":     {graceChild, "abandons"},
+		"OnFailure":      {nil, "abandons"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
@@ -197,6 +198,10 @@ func TestUndoWaitsForARequestThatItsStepHasGivenUp(t *testing.T) {
 				n := start(t, b.registry(newRules, func(o *reprise.Orchestration, in string) (_ int, err error) {
 					var saga reprise.Saga
 					defer saga.Compensate(o, &err)
+					if c.step == nil {
+						saga.OnFailure(o, "charge", func(o *reprise.Orchestration) error { _, err := graceRefund.Call(o, in); return err })
+						return graceCharge.Call(o, in)
+					}
 					return reprise.Step(o, &saga, c.step, graceRefund, in).Await(o)
 				}))
 				_, err := client.Execute(t.Context(), n.Client(), graceOrder, c.in, client.WithTimeout(2*time.Second))
