@@ -9,6 +9,7 @@ from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from typing import Annotated, Any, Literal, NewType, NotRequired, TypedDict
 from uuid import UUID, uuid4
+from zoneinfo import ZoneInfo
 
 import pydantic
 import pytest
@@ -661,3 +662,12 @@ def test_all_code_begins_with_its_own_copy_of_the_workers_context() -> None:
             assert [*env.execute(main), *env.execute(main), price()] == ["0.13 EUR"] * 9
 
     contextvars.Context().run(program)
+
+
+def test_a_time_in_the_hour_that_repeats_is_no_other_class() -> None:
+    class Visit(pydantic.BaseModel):
+        guests: list[str] | str
+        at: datetime
+
+    at = datetime(2027, 10, 31, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))
+    assert shape_of(Visit).write(Visit(guests="ann", at=at))["at"] == at.isoformat()

@@ -7,6 +7,7 @@ import sys
 import types
 import typing
 from collections.abc import Collection, Iterator, Mapping
+from datetime import datetime
 from typing import Any, Literal, get_args, get_origin
 
 from ._fields import RESULT, Reading, Unfit, becomes, changes, check_attributes, subclass, undeclared, varies
@@ -343,6 +344,11 @@ def _leaves(hint: Any, outer: tuple[Any, ...]) -> Iterator[Any]:
         yield from _leaves(part, (*outer, hint))
 
 
+def _is_same_moment(one: Any, other: Any) -> bool:
+    """In the hour that a zone repeats, a time is equal to no time of another zone."""
+    return isinstance(one, datetime) and isinstance(other, datetime) and one.isoformat() == other.isoformat()
+
+
 def _difference(
     one: Any, other: Any, members: frozenset[Any] = frozenset(), stored: bool = False
 ) -> tuple[str, Any, Any] | None:
@@ -371,7 +377,7 @@ def _difference(
     elif isinstance(one, dict) and any(type(key) in members and key not in other for key in one):
         return "", one, other
     else:  # a field of the type Any comes back as plain JSON
-        if one == other:
+        if one == other or _is_same_moment(one, other):
             return None
         plain = sys.modules["pydantic_core"].to_jsonable_python(one, fallback=repr)
         _leave_out_unset(plain, other)
