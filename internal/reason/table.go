@@ -181,7 +181,7 @@ var table = []row{
 		advice: []Advice{{Text: "Add the key with this ID to the key file of all {host}s, and restart them. The work then continues by itself"}}},
 	{code: UnknownField, texts: []string{`*the code would drop the field "%s"`}, title: "%s waits for code that knows a field", person: true, advice: []Advice{
 		{Text: "Run a release that knows the field on at least one {host}. The work then continues by itself. During a canary, a run stays with its release, so end the canary if it is good"},
-		{Text: "If the field may be dropped, and has no new name, add this line to its struct, and deploy: _ struct{} `reprise:\"ignore={subject}\"`"},
+		{Text: "If the field may be dropped, and has no new name, ignore it as docs/reference/fields.md says, and deploy. In Go, add this line to its struct: _ struct{} `reprise:\"ignore={subject}\"`"},
 	}},
 	{code: Misfit, texts: []string{"the value does not fit its type"}, title: "%s waits for code with a type that fits", person: true,
 		advice: []Advice{{Text: "Run a release whose type fits the value on at least one {host}. The work then continues by itself"}}},
