@@ -1,4 +1,4 @@
-// An ESLint plugin that finds clocks, random numbers and timers in orchestrators. It needs no type information.
+// An ESLint plugin that finds clocks, random numbers, timers and careless catches in orchestrators. It needs no type information.
 
 /** The fields of a syntax node that the rule reads. */
 interface Node {
@@ -15,6 +15,9 @@ interface Node {
   typeAnnotation?: Node;
   typeName?: Node;
   right?: Node;
+  left?: Node;
+  param?: Node | null;
+  operator?: string;
 }
 
 interface Context {
@@ -74,11 +77,51 @@ const deterministic = {
   },
 };
 
-export const plugin = { meta: { name: "@reprise-run/sdk" }, rules: { deterministic } };
+/** Returns the name of the error, if the node is a catch clause or the function of a `.catch`. */
+function caughtBy(node: Node): string | undefined {
+  if (node.type === "CatchClause") return node.param?.name ?? "";
+  return node.params && nameOf(node.parent?.callee).endsWith(".catch") ? node.params[0]?.name ?? "" : undefined;
+}
+
+/** A run cannot tell a bug such as a RangeError from an exception that its code expects. After a step, the bug has had an effect. */
+const checkedCatch = {
+  meta: {
+    type: "problem" as const,
+    docs: { description: "Require a catch in an orchestrator to test its error before it runs a step" },
+    messages: { unchecked: "This step also runs for a bug, such as a RangeError. Begin the catch with: if (!(error instanceof RepriseError)) throw error;" },
+    schema: [],
+  },
+  create(context: Context) {
+    const checked = new Set<Node>();
+    const check = (node: Node, error: Node | undefined) => {
+      const clause = error?.name && around(node).find((outer) => caughtBy(outer) === error.name);
+      if (clause) checked.add(clause);
+    };
+    return {
+      BinaryExpression(expression: unknown) {
+        const node = expression as Node;
+        if (node.operator === "instanceof" && nameOf(node.right) !== "Error") check(node, node.left);
+      },
+      CallExpression(call: unknown) {
+        const node = call as Node;
+        const name = nameOf(node.callee);
+        const [first] = node.arguments ?? [];
+        if (name === "isOutcomeUnknown") return check(node, first);
+        const isStep = /^saga\.(call|start\w*|undo)$/.test(name) || (first?.name === "o" && !name.startsWith("console.")) ||
+          /^[A-Z]\w*\.(call|start\w*|send|signal)$/.test(name);
+        const outers = isStep ? around(node) : [];
+        const clause = outers.find((outer) => caughtBy(outer) !== undefined);
+        if (clause && !checked.has(clause) && around(clause).some(isOrchestrator)) context.report({ node: node as never, messageId: "unchecked", data: {} });
+      },
+    };
+  },
+};
+
+export const plugin = { meta: { name: "@reprise-run/sdk" }, rules: { deterministic, "checked-catch": checkedCatch } };
 
 /** Add this to the list in eslint.config.js. */
 export const recommended = {
   name: "reprise/recommended",
   plugins: { reprise: plugin },
-  rules: { "reprise/deterministic": "error" as const },
+  rules: { "reprise/deterministic": "error" as const, "reprise/checked-catch": "error" as const },
 };

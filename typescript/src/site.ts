@@ -110,7 +110,7 @@ export function ownLineIn(stack: string): string | undefined {
 }
 
 function sitesIn(stack: string): IteratorObject<Site> {
-  return stack.matchAll(/^\s+at (?:.*? \(|async )?([^()\n]+):(\d+):\d+\)?$/gm)
+  return stack.matchAll(/^\s+at (?:[^(\n]*? \(|async )?([^\n]+):(\d+):\d+\)?$/gm)
     .map(([, file = "", line = ""]) => ({ at: `${pathOf(file)}:${line}`, owner: ownerOf(pathOf(file), Number(line)) }));
 }
 
