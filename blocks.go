@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/internal/private"
 )
 
@@ -26,6 +27,8 @@ type finishing struct {
 	// admitsAll is true until each coroutine has come to its next wait.
 	admitsAll bool
 	continues bool // as new
+	// servesInBackground is true if it also waits for the calls that work on a message in the background.
+	servesInBackground bool
 }
 
 // runBlock calls the function of a new scope, and ends the scope.
@@ -66,8 +69,16 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 			r.h.Yield(uint64(s.born))
 		}
 		s.finishing.admitsAll = false
-		if !r.letFinish(s, func() bool { return s.err == nil && s.worksFor(s) }) && ended != errReturned {
+		s.finishing.servesInBackground = s.callsInBackgroundFor(s) && r.h.Rules().Corrected(patches.ServesInBackground)
+		works := func() bool {
+			return s.err == nil && (s.worksFor(s) || s.finishing.servesInBackground && s.callsInBackgroundFor(s))
+		}
+		worked := works()
+		if !r.letFinish(s, works) && ended != errReturned {
 			ended = tooSlow(s.born)
+		}
+		if next, ok := errors.AsType[*continuation](searchable(err)); ok && worked {
+			next.refresh()
 		}
 	}
 	if s.cancel(ended); !s.isEmpty() {
@@ -133,6 +144,20 @@ func (s *scope) worksFor(block *scope) bool {
 	}
 	for inner := range s.inner {
 		if !inner.background && (inner.section != nil || inner.worksFor(block)) {
+			return true
+		}
+	}
+	return false
+}
+
+// callsInBackgroundFor reports whether a branch in the background waits for a call on behalf of a message. Its sleeps do not
+// count: they may be those of a loop that a message has once woken.
+func (s *scope) callsInBackgroundFor(block *scope) bool {
+	if b := s.branch; b != nil && b.stopped == nil && b.serves(block) && b.awaits != nil && b.awaits.call != nil && s.inBackgroundOf(block) {
+		return true
+	}
+	for inner := range s.inner {
+		if inner.callsInBackgroundFor(block) {
 			return true
 		}
 	}

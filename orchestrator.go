@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/builtin"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -334,8 +335,8 @@ func ChildVersion(version string) ChildOption {
 //	}
 //
 // The instance keeps its ID, parent, tags and version, and the events and updates that it
-// has not looked at. Pending work ends as after a success; see [Orchestration.Scope]. The input is
-// encoded in this call, so first wait for work that changes it.
+// has not looked at. Pending work ends as after a success; see [Orchestration.Scope]. What that work
+// changes reaches the next execution only if in is a pointer or a map. Otherwise first wait for the work.
 //
 // If the scope of o is canceled, ContinueAsNew returns the *[CanceledError] instead.
 //
@@ -351,11 +352,18 @@ func (d orchestrator) continueAsNew(o *Orchestration, in any, opts []ContinueOpt
 	if err := o.Canceled(); err != nil {
 		return err
 	}
-	input, err := EncodePayload(o.codec, fmt.Sprintf("input of orchestration %q", d.name), in)
+	encode := func() (history.Payload, error) {
+		value := in
+		if latest, ok := in.(internalapi.Latest); ok {
+			value = latest()
+		}
+		return EncodePayload(o.codec, fmt.Sprintf("input of orchestration %q", d.name), value)
+	}
+	input, err := encode()
 	if err != nil {
 		return err
 	}
-	next := &continuation{input: input, shielded: o.shielded()}
+	next := &continuation{input: input, encode: encode, shielded: o.shielded()}
 	for _, opt := range opts {
 		opt(next)
 	}
@@ -393,9 +401,19 @@ func (o *Orchestration) ShouldContinueAsNew() bool { return o.h.IsHistoryLong() 
 // continuation is the error of an orchestrator that continues as new.
 type continuation struct {
 	input   history.Payload
+	encode  func() (history.Payload, error)
 	version string // empty: it stays the same
 	// shielded is true if a cancellation of the orchestration does not stop it.
 	shielded bool
+}
+
+// refresh encodes the input again, because work that has finished since may have changed it. The function has returned,
+// so an error can only park the run.
+func (c *continuation) refresh() {
+	var err error
+	if c.input, err = c.encode(); err != nil {
+		panic(err)
+	}
 }
 
 // overtaken reports whether the orchestration was canceled after it had decided to

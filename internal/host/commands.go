@@ -36,7 +36,7 @@ func (s *step) carryOut(b *block, c frame) {
 			panic("continueAsNew ends the run, and not a block in it")
 		}
 		self := reprise.NewOrchestrator[any, json.RawMessage](s.engine.Started().Name)
-		s.end(b, nil, self.ContinueAsNew(o, valueOfBody(c.body), reprise.NextVersion(c.Version)))
+		s.end(b, nil, self.ContinueAsNew(o, s.nextInput(c), reprise.NextVersion(c.Version)))
 	case "cancel":
 		if len(c.Of) == 0 {
 			o.Cancel(s.errors.errorOf(c.Err))

@@ -177,6 +177,20 @@ type fitAnswer struct {
 	misfit  error
 }
 
+// nextInput returns the input of a command continueAsNew. Later it asks the guest, whose other work may have changed it.
+func (r *run) nextInput(c frame) internalapi.Latest {
+	asks := false
+	return func() any {
+		if asks {
+			if _, c = r.talk.guest.ask(frame{Op: "nextInput", Run: r.talk.number}); c.Err != nil {
+				r.panicFor(c)
+			}
+		}
+		asks = true
+		return valueOfBody(c.body)
+	}
+}
+
 func sourceOf(c frame) engine.Source { return engine.Source{At: c.At, Doing: cmp.Or(c.Kind, c.Op)} }
 
 func (r *run) moveTo(s engine.Source) (before engine.Source) { return r.engine.Guest().MoveTo(s) }

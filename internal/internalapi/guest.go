@@ -23,6 +23,9 @@ type ForeignError interface{ Foreign() }
 // TooLarge stands for a value of so many bytes, which is more than any limit. Encoding it gives the usual error.
 type TooLarge int
 
+// Latest stands for the input of the next execution, and returns it as it is now.
+type Latest func() any
+
 // Message names a value that comes from outside. Kind is "event", "update", or "activity" for its result.
 type Message struct{ Kind, Name string }
 

@@ -166,6 +166,14 @@ var scenes = map[string]scene{
 		return errorOf(charge.Call(o, 1))
 	})},
 	patches.AwaitsRequests: {failures: []*history.Failure{{Message: "no answer", Code: "reprise.outcome_unknown"}}, code: inSaga(pay)},
+	patches.ServesInBackground: {messages: []history.Body{raised("yes", "1"), raised("no", "2")}, code: func(o *reprise.Orchestration) error {
+		o.Background(func(o *reprise.Orchestration) {
+			if errorOf(yes.Await(o)) == nil && errorOf(charge.Call(o, 1)) == nil {
+				_, _ = refund.Call(o, 1)
+			}
+		})
+		return errorOf(no.Await(o))
+	}},
 	patches.RetriesLocalTrouble: {localFailure: &history.Failure{Type: history.FailureTimeout, Message: "too slow"}, code: func(o *reprise.Orchestration) error {
 		return errorOf(charge.Call(o, 1, reprise.Local()))
 	}},

@@ -39,6 +39,7 @@ const (
 	CarriedIsNoHistory        = "reprise.carried-is-no-history"
 	RefusesUnknownTags        = "reprise.unknown-tag-is-refused"
 	AwaitsRequests            = "reprise.undo-waits-for-requests"
+	ServesInBackground        = "reprise.background-finishes-message"
 )
 
 // The names of markers, or their beginnings.
@@ -58,6 +59,7 @@ const (
 	DefaultVersion = "reprise.default-version"
 	RequestKey     = "reprise.request-key: "
 	RefusedResult  = "reprise.refused-result: "
+	DroppedFields  = "reprise.dropped-fields: "
 )
 
 // Row describes a correction or a marker.
@@ -114,6 +116,7 @@ var Table = map[string]Row{
 	CarriedIsNoHistory:        {8, 0, "ShouldContinueAsNew was true although the next execution would begin with most of the history"},
 	RefusesUnknownTags:        {8, 0, "a tag that looked like a setting, and was none, had no effect"},
 	AwaitsRequests:            {8, 0, "an undo could overtake a request that its step had given up on"},
+	ServesInBackground:        {8, 0, "the end of a block cut off the work on a message in the background, and did not name it"},
 
 	Edition:        {0, 0, "the execution has today's rules; their version follows"},
 	RefusedUpdate:  {0, 0, "the check has refused an update that had waited; its number follows"},
@@ -130,4 +133,5 @@ var Table = map[string]Row{
 	DefaultVersion: {0, 0, "the run continues with the default version, the queue or the tags of its orchestrator"},
 	RequestKey:     {8, 0, "the idempotency key of a durable HTTP call follows"},
 	RefusedResult:  {8, 0, "a result from outside did not fit; its task and the reason follow"},
+	DroppedFields:  {8, 0, "the code has read a message without some of its fields; their digests follow"},
 }

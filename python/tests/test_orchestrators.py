@@ -294,6 +294,35 @@ def test_continue_as_new_from_inside_a_block() -> None:
     assert shop.done == ["charge 0", "charge 1", "charge 2"]
 
 
+def test_the_work_on_a_message_reaches_the_next_execution() -> None:
+    @reprise.orchestrator("bank")
+    async def bank(o: Orchestration) -> None:
+        await o.sleep("5m")
+
+    @reprise.orchestrator("month")
+    async def month(o: Orchestration, loan: dict[str, int]) -> int:
+        async def repay() -> None:
+            await approved.wait(o)
+            await bank.call(o)
+            loan["cents"] -= 5
+
+        if loan["month"] == 0:
+            o.background(repay)
+            await o.sleep("1m")
+            loan["month"] += 1
+            month.continue_as_new(o, loan)
+        return loan["cents"]
+
+    async def code(o: Orchestration) -> int:
+        loan = month.start(o, {"month": 0, "cents": 100}, id="loan")
+        await o.sleep("1s")
+        await approved.send(o, "loan", True)
+        return await loan
+
+    with Shop(code, month, bank) as shop:
+        assert shop.execute(flow) == 95
+
+
 def test_small_calls() -> None:
     @reprise.orchestrator("listen")
     async def listen(o: Orchestration) -> list[bool]:

@@ -128,7 +128,8 @@ export class Orchestrator<I extends MaybeSchema = undefined, O extends MaybeSche
     const { execution } = o;
     const body = execution.orPark(at, () => {
       if (execution.current(at) !== execution.root) throw new TypeError("continue as new after the saga or scope has returned, not inside it");
-      return this.input.encode(input);
+      execution.nextInput = () => this.input.encode(input);
+      return execution.nextInput();
     });
     execution.succeed(execution.root, { op: "continueAsNew", version: options?.version ?? this.version }, at, body);
     return mustAwait(execution, at, new Promise(() => undefined));

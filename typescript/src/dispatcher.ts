@@ -49,6 +49,8 @@ export class Dispatcher {
         return this.#operate(frame);
       case "fits":
         return this.#answer(to, () => this.#fits(frame));
+      case "nextInput":
+        return this.#answer(to, () => this.#runs.get(frame.header.run ?? 0)?.nextInput?.());
       case "place":
         return this.#answer(to, () => this.#place(frame));
       default:

@@ -37,6 +37,8 @@ export class Block {
 export interface WaitOptions<T> {
   body?: Body;
   decode?: (raw: unknown) => T;
+  /** It is for a future, which the code has started in order to go on beside it. */
+  beside?: boolean;
 }
 
 /** What the step says in its idle frame. */
@@ -67,6 +69,8 @@ export class Execution {
   readonly messages = new Map<string, Codec<MaybeSchema>>();
   /** The futures of the current fact whose results the program's own code has returned. */
   own = new Set<number>();
+  /** Encodes the input of `continueAsNew`. The host asks again after work that may have changed it. */
+  nextInput: (() => string | undefined) | undefined;
   stepping = false;
   /** The host waits for an idle frame. */
   asked = false;
@@ -200,11 +204,11 @@ export class Execution {
 
   /** Adds a command that waits. */
   wait<T>(block: Block, header: Header, at: string, options: WaitOptions<T> = {}): { id: number; result: Promise<T> } {
-    const { body, decode = () => undefined } = options;
+    const { body, decode = () => undefined, beside = false } = options;
     const id = this.command(block, header, at, body);
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const { op, kind, of = [] } = header as Header & { of?: number[] };
-    this.#waits.add({ id, block, at, op, of, node: nodeOf(promise), background: kind === "background", decode, resolve, reject });
+    this.#waits.add({ id, block, at, op, of, node: nodeOf(promise), background: kind === "background", beside, decode, resolve, reject });
     return { id, result: promise };
   }
 

@@ -34,7 +34,7 @@ export class Future<T> implements PromiseLike<T> {
   /** The host learns only now that the code waits, because a future that nobody awaits takes no message. */
   then<A = T, B = never>(onValue?: Then<T, A>, onError?: Then<unknown, B>): Promise<A | B> {
     const { execution, id, decode } = this;
-    return execution.wait(execution.current(this.#at), { op: "await", of: [id] }, this.#at, { decode }).result.then(onValue, onError);
+    return execution.wait(execution.current(this.#at), { op: "await", of: [id] }, this.#at, { decode, beside: true }).result.then(onValue, onError);
   }
 
   /** Cancels the work. A step that still succeeds has its result. */

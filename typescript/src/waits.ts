@@ -12,6 +12,7 @@ export interface Waiting {
   node: Node;
   /** Its block may end without it. */
   background: boolean;
+  beside: boolean;
   /** It was canceled, because a failed Promise.all had left it behind. */
   withdrawn?: boolean;
   decode(raw: unknown): unknown;
@@ -61,7 +62,7 @@ export class Waits {
   dangling({ chains, deferred }: Promises): string | undefined {
     for (const wait of chains.size > 0 && deferred.size === 0 ? this.#fresh : []) {
       const { is, reached } = fateOf(wait.node);
-      const end = is === "detached" && !wait.background ? reached.values().find((node) => chains.has(node)) : undefined;
+      const end = is === "detached" && !wait.background && !wait.beside ? reached.values().find((node) => chains.has(node)) : undefined;
       if (end) return chains.get(end)?.at;
     }
     return undefined;

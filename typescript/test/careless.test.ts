@@ -471,6 +471,43 @@ test("a block lets the members of a failed Promise.all finish their work, but no
   assert.deepEqual(ledger, ["charge", "charge", "refund"]);
 });
 
+test("a chain on a future may be awaited later", async () => {
+  assert.equal(await run(async (o) => {
+    const paid = Charge.start(o, order).then(() => "paid");
+    await o.sleep("1h");
+    return await paid;
+  }), "paid");
+});
+
+test("a mistake is found in a path with parentheses", async () => {
+  const mistake = runInThisContext("(function total(order) { return order.cents; })", { filename: "/app/(shop)/total.js" }) as () => void;
+  await assert.rejects(run(async (o) => {
+    try {
+      mistake();
+    } catch {
+      await Refund.call(o, order);
+    }
+  }), /total\.js:1: TypeError/);
+});
+
+test("the work on a message reaches the next execution", async () => {
+  const Month = new Orchestrator("month", { input: z.object({ month: z.number(), cents: z.number() }), output: z.number() });
+  await using node = new TestNode();
+  node.bind(Charge, (attempt) => node.sleep("5m", attempt));
+  node.bind(Month, async (o, loan) => {
+    if (loan.month++ > 0) return loan.cents;
+    o.background(async () => {
+      await Approved.wait(o);
+      await Charge.call(o, order);
+      loan.cents -= order.cents;
+    });
+    await o.sleep("1m");
+    return Month.continueAsNew(o, loan);
+  });
+  await node.client.startAndRaise(Month, "loan", Approved, undefined, { input: { month: 0, cents: 100 } });
+  assert.equal(await node.client.result(Month, "loan"), 95);
+});
+
 test("deferred promises, callbacks and async generators work", async () => {
   const ledger: string[] = [];
   await run(async (o) => {

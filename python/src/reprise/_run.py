@@ -117,6 +117,7 @@ class Run(Loop):
         self.conditions: dict[int, tuple[Callable[[], object], contextvars.Context]] = {}
         self.unawaited: dict[int, tuple[str, str]] = {}  # what it is, and its line
         self.messages: dict[tuple[str, str], Shape] = {}  # the types that the code has asked for
+        self.next_input: Callable[[], bytes] = bytes  # the host asks again after work that may have changed it
         self.own: set[int] = set()  # the futures of this step whose results the program's own code has returned
         self._ending: list[tuple[Block, Header, bytes]] = []
         self._closing: list[Task] = []  # they run the cleanup of async generators

@@ -77,6 +77,8 @@ class Runs:
                 return own_copy(self._context).run(operation._operate, header, body)
             case "fits":
                 return own_copy(self._context).run(self._check, header, body)
+            case "nextInput":
+                return _reply(number, self._runs[header["run"]].next_input)
             case "place":
                 return _reply(number, lambda: own_copy(self._context).run(self._place, header, body))
         raise ValueError(f"the host has sent the unknown frame {header['op']!r}")

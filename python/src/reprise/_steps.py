@@ -213,8 +213,10 @@ class Orchestrator(Step[In, Out]):
 
     def continue_as_new(self, o: Orchestration, input: In = NO_INPUT, /) -> NoReturn:
         """Ends the function. The run begins again with this input, in this version, and with an empty history."""
-        run_of(o).check_current()
-        raise ContinueAsNew(self.version, self._dump(input))
+        run = run_of(o)
+        run.check_current()
+        run.next_input = lambda: self._dump(input)
+        raise ContinueAsNew(self.version, run.next_input())
 
     def handle(self, id: str) -> Handle[Out]:
         """Returns the handle of a run that was started elsewhere."""

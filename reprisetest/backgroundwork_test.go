@@ -1,0 +1,56 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+)
+
+// A loop in the background takes a repayment, and the month ends while the bank is at work.
+func TestTheWorkOnAMessageReachesTheNextExecution(t *testing.T) {
+	type loan struct{ Month, Cents int }
+	month, repaid := reprise.NewOrchestrator[*loan, int]("month"), reprise.NewEvent[int]("repaid")
+	record := reprise.NewActivity[string, reprise.None]("record")
+	bothWays(t, func(t *testing.T, start starter) {
+		var bank graceBank
+		r := reprise.NewRegistry()
+		reprise.Bind(r, record, reprise.NoOutput(func(_ context.Context, what string) error {
+			time.Sleep(3 * time.Second)
+			bank.note(what)
+			return nil
+		}))
+		reprise.Bind(r, month, func(o *reprise.Orchestration, l *loan) (int, error) {
+			if l.Month > 0 {
+				return l.Cents, nil
+			}
+			o.Background(func(o *reprise.Orchestration) {
+				for cents, err := repaid.Await(o); err == nil; cents, err = repaid.Await(o) {
+					for _, step := range []string{"debit", "book"} {
+						if _, err := record.Call(o, step); err != nil {
+							return
+						}
+					}
+					l.Cents -= cents
+				}
+			})
+			if err := o.Sleep(2 * time.Second); err != nil {
+				return 0, err
+			}
+			l.Month++
+			return 0, month.ContinueAsNew(o, l)
+		})
+		c := start(t, r).Client()
+		run, err := client.Run(t.Context(), c, month, &loan{Cents: 1000})
+		mustSucceed(t, err)
+		mustSucceed(t, client.Raise(t.Context(), c, run.ID(), repaid, 100))
+		if left, err := run.Result(t.Context()); left != 900 || err != nil || strings.Join(bank.read(), " ") != "debit book" {
+			t.Errorf("%d are left after the steps %q; %v", left, bank.read(), err)
+		}
+	})
+}
