@@ -4,15 +4,20 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"html"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
@@ -25,7 +30,10 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/httpapi"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
 
@@ -36,7 +44,8 @@ type answers map[string]string
 func (m *team) seesNothingOf(other *team, at *node) {
 	t, reader := m.t, m.issuer.Token(oidctest.Claims{"groups": m.hub + "-readers"})
 	own := m.services[0]
-	names := []string{"", at.name, string(own.open), own.till.Key("all").String(), own.name + "-queue", own.name + "-limiter", own.name + "-schedule"}
+	ended := own.name + "-0-1" // the first sale
+	names := []string{"", at.name, string(own.open), ended, own.till.Key("all").String(), own.name + "-queue", own.name + "-limiter", own.name + "-schedule"}
 	for _, c := range []struct {
 		route         string
 		got           answers
@@ -44,7 +53,9 @@ func (m *team) seesNothingOf(other *team, at *node) {
 		least         int // answers with shown, which prove that the search would find a name
 	}{
 		{"gRPC", m.callAll(reader, m.hub, names...), other.hub, m.hub + "-", 100},
-		{"gRPC in the other task hub", m.callAll(reader, other.hub, ""), other.hub + "-", "needs the role", 60},
+		{"gRPC in the other task hub", m.callAll(reader, other.hub, ""), other.hub + "-", "needs the role", 150},
+		{"operations over HTTP", m.postAll(at, reader, m.hub, names...), other.hub, m.hub + "-", 100},
+		{"operations over HTTP in the other task hub", m.postAll(at, reader, other.hub, ""), other.hub + "-", "needs the role", 100},
 		{"the console", m.crawlConsole(at), other.hub, own.name, 10},
 		{"the HTTP API", m.readAPI(at, reader), other.hub, own.name, 5},
 		{"metrics and probes", m.probeNodes(reader), other.hub, own.name, 1},
@@ -68,49 +79,135 @@ func (m *team) seesNothingOf(other *team, at *node) {
 	}
 }
 
-// callAll calls each gRPC method with each name, and returns the first message or the error. Requests have their
-// subject in field 1, so a new method needs no code here. The token must allow no change.
+// endpoint is a gRPC method or an operation, with the requests that the search sends to it.
+type endpoint struct {
+	name     string
+	requests []string
+	waits    bool // its answer may never come
+}
+
+// callAll calls each gRPC method and each operation with each name, and returns the first message or the error. The
+// requests of methods have their subject in field 1, so a new method needs no code here. The token must allow no change.
 func (p *platform) callAll(token, hub string, names ...string) answers {
 	trust, err := credentials.NewClientTLSFromFile(p.file("admin", "ca.crt"), "")
 	must(p.t, err)
 	conn, err := grpc.NewClient("passthrough:///"+p.proxy, grpc.WithTransportCredentials(trust))
 	must(p.t, err)
 	defer conn.Close()
-	call := func(method, name string) (string, error) {
-		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(p.t.Context(), "authorization", "Bearer "+token, "taskhub", hub), limit)
-		defer cancel()
+	all := p.operations("/"+api.GRPCService, names)
+	for _, method := range apiMethods() {
+		all = append(all, endpoint{name: method, requests: names})
+	}
+	return p.askAll(all, func(ctx context.Context, method, request string) (string, error) {
+		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token, "taskhub", hub)
 		stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method)
 		if err != nil {
 			return "", err
 		}
-		_ = stream.SendMsg(wrapperspb.String(name)) // RecvMsg has the error
+		_ = stream.SendMsg(wrapperspb.String(request)) // RecvMsg has the error
 		var answer emptypb.Empty
-		err = stream.RecvMsg(&answer)
-		return string(answer.ProtoReflect().GetUnknown()), err
-	}
+		if err = stream.RecvMsg(&answer); status.Code(err) == codes.DeadlineExceeded {
+			return "", context.DeadlineExceeded
+		}
+		return fmt.Sprint(string(answer.ProtoReflect().GetUnknown()), status.Convert(err).Proto()), nil
+	})
+}
+
+// postAll is like callAll for the operations at the HTTP port of a node.
+func (p *platform) postAll(at *node, token, hub string, names ...string) answers {
+	return p.askAll(p.operations(httpapi.OperationsPath, names), func(ctx context.Context, path, request string) (string, error) {
+		if api.Lookup(strings.TrimPrefix(path, httpapi.OperationsPath+"/")).Need.Where == api.InHub {
+			path += "?taskHub=" + hub // the others refuse it
+		}
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, p.web[at]+path, strings.NewReader(request))
+		if err != nil {
+			return "", err
+		}
+		req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
+		answer, err := http.DefaultClient.Do(req)
+		if err != nil {
+			return "", err
+		}
+		defer answer.Body.Close()
+		text, err := io.ReadAll(answer.Body)
+		return string(text), err
+	})
+}
+
+// askAll sends the requests of each endpoint, until it refuses the caller. send returns a refusal as text.
+func (p *platform) askAll(all []endpoint, send func(ctx context.Context, name, request string) (string, error)) answers {
 	got := answers{}
 	var mu sync.Mutex // guards got
-	var calling errgroup.Group
-	calling.SetLimit(4)
-	for _, method := range apiMethods() {
-		calling.Go(func() error {
-			for _, name := range names {
-				text, err := call(method, name)
+	var asking errgroup.Group
+	asking.SetLimit(4)
+	for _, e := range all {
+		patience := limit
+		if e.waits {
+			patience = 2 * time.Second
+		}
+		asking.Go(func() error {
+			for _, request := range e.requests {
+				ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+				text, err := send(ctx, e.name, request)
+				if cancel(); err != nil && !(e.waits && errors.Is(err, context.DeadlineExceeded)) {
+					return fmt.Errorf("%s %s: %w", e.name, request, err)
+				}
 				mu.Lock()
-				got[method+" "+name] = fmt.Sprint(text, err)
+				got[e.name+" "+request] = text
 				mu.Unlock()
-				switch status.Code(err) {
-				case codes.PermissionDenied:
-					return nil
-				case codes.DeadlineExceeded:
-					return fmt.Errorf("%s %q: %w", method, name, err)
+				if strings.Contains(text, "needs the role") {
+					break
 				}
 			}
 			return nil
 		})
 	}
-	must(p.t, calling.Wait())
+	must(p.t, asking.Wait())
 	return got
+}
+
+// operations returns the table of operations, below a path. An operation with flags comes twice, without and with
+// them, because they may widen the answer or change the role that it needs.
+func (p *platform) operations(path string, names []string) (all []endpoint) {
+	for _, op := range api.Operations() {
+		for _, flags := range []bool{false, true} {
+			e := endpoint{name: path + "/" + op.Name, waits: op.Waits}
+			for _, name := range names {
+				e.requests = append(e.requests, p.requestOf(op, name, flags))
+			}
+			if e.requests = slices.Compact(e.requests); !flags || !slices.Equal(e.requests, all[len(all)-1].requests) {
+				all = append(all, e)
+			}
+		}
+	}
+	return all
+}
+
+// requestOf returns JSON with the name in each list of texts, and in each text that must be set. So a new operation
+// needs no code here.
+func (p *platform) requestOf(op *api.Operation, name string, flags bool) string {
+	fields, moment := map[string]any{}, time.Now().Truncate(time.Hour)
+	for _, f := range reflect.VisibleFields(op.Request) {
+		_, ofAction := reflect.TypeFor[history.Change]().FieldByName(f.Name) // no action takes all of those
+		switch key, options, _ := strings.Cut(f.Tag.Get("json"), ","); {
+		case key == "" || key == "-":
+		case f.Type == reflect.TypeFor[history.Action]():
+			fields[key] = history.Cancel
+		case f.Type == reflect.TypeFor[time.Time]() && options == "":
+			fields[key] = moment
+		case f.Type.Kind() == reflect.String && options == "":
+			fields[key] = name
+		case f.Type == reflect.TypeFor[[]string]():
+			fields[key] = []string{name}
+		case f.Type.Kind() == reflect.Bool && flags && !ofAction:
+			fields[key] = true
+		}
+	}
+	request, err := json.Marshal(fields)
+	must(p.t, err)
+	_, err = op.DecodeRequest(request) // otherwise the search would not reach the operation
+	must(p.t, err)
+	return string(request)
 }
 
 // apiMethods returns all methods that answer one request at once.
