@@ -282,6 +282,8 @@ func (p plan) sentences(undone history.Undone) (all []string) {
 	rewinds, raises := false, false
 	for _, s := range p.steps {
 		switch {
+		case s.Failed > 0 && !s.raise && s.rewind.ID != "" && undone.Choice() == history.RedoUndone:
+			say("The batch %q runs %s again. Steps that were undone get new idempotency keys. Items that are done do not run again.", s.Title(), amount(s.Failed, "failed item", "failed items"))
 		case s.Failed > 0 && (s.raise || s.rewind.ID != ""):
 			say("The batch %q runs %s again, with the same idempotency keys. Items that are done do not run again.", s.Title(), amount(s.Failed, "failed item", "failed items"))
 		case s.raise:
