@@ -1,6 +1,7 @@
 package reprise
 
 import (
+	"bytes"
 	"cmp"
 
 	"github.com/reprise-run/reprise/engine"
@@ -41,6 +42,16 @@ func (hosted) Adopt(orchestration, awaitable any) {
 }
 
 func (h hosted) HasOwnResult(awaitable any) bool { return awaitable.(Awaitable).of(h.o).hasOwnResult() }
+
+func (h hosted) DropsOfResult(awaitable any, paths [][]any) {
+	f := awaitable.(Awaitable).of(h.o)
+	if f.isMessage || !h.o.notesDropped() {
+		return
+	}
+	if plain := plainOf(h.o.codec, f.result); bytes.ContainsRune(plain, '{') {
+		f.parkAtLossInResult(droppedAt(plain, paths))
+	}
+}
 
 func (hosted) EarlyEnd(orchestration any) func(error) {
 	o := orchestration.(*Orchestration)

@@ -2,6 +2,7 @@ package reprise
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,11 +17,12 @@ import (
 	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/internal/internalapi"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // An event or an update that does not [fit] goes back to its sender, or is skipped, and the history says so. But code does
 // not drop a field that another release declares: then the run waits for that. Nodes know the releases, and name those
-// fields with each turn. Nor does a replay drop a field that the first reading has kept; the history has what that needs.
+// fields with each turn. Nor does a replay drop a field that the first reading has kept, of a message or of a result.
 
 // decoded is a message with a pointer to its value.
 type decoded struct {
@@ -139,7 +141,7 @@ func (o *Orchestration) messageLoss(what string, data history.Payload, t reflect
 	if o.isHosted() {
 		dropped, _ := o.droppedByGuest(what, data)
 		for _, d := range dropped {
-			if name, found := d.Among(paths, rule); found {
+			if name, found := d.Among(paths, o.lossRule()); found {
 				return unknownField(name, "")
 			}
 		}
@@ -160,44 +162,65 @@ func (o *Orchestration) messageLoss(what string, data history.Payload, t reflect
 	return errors.Unwrap(err)
 }
 
+// lossRule says which values the code must not drop. In other languages, a default may be true, or any number.
+func (o *Orchestration) lossRule() fields.Rule {
+	if o.isHosted() {
+		return fields.NonNull
+	}
+	return fields.NonEmpty
+}
+
 // parkAtLoss does not return if the orchestrator would drop a field of a message.
 func (o *Orchestration) parkAtLoss(what string, data history.Payload, t reflect.Type) {
 	err := o.messageLoss(what, data, t, fields.NonEmpty)
-	if err == nil {
-		err = o.lossSinceFirstReading(what, data, t)
+	if (err == nil || o.h.Quiet()) && o.notesDropped() { // this reason comes first, because withdrawing a release does not end it
+		err = cmp.Or(o.lossSinceFirstReading(messageKey(what), o.droppedFields(what, data, t)), err)
 	}
 	if err != nil {
 		codecs.Of(o.codec).Park("read the "+what, err)
 	}
 }
 
-// lossSinceFirstReading notes the fields that the code drops from a new message. In a replay, it returns an error for any other.
-func (o *Orchestration) lossSinceFirstReading(what string, data history.Payload, t reflect.Type) error {
-	if !o.h.Rules().HasWholeValues() || !o.h.MayDecide() || isCustom(o.codec) {
-		return nil
+// parkAtLossInResult does not return if a replay drops a field of the result that the first reading has kept.
+func (f *future) parkAtLossInResult(dropped []fields.Dropped) {
+	if len(dropped) == 0 || belongsToReprise(f.what) {
+		return
 	}
-	dropped := o.droppedFields(what, data, t)
+	if f.o.h.Quiet() { // code without a type for the result ignores it
+		dropped = slices.DeleteFunc(dropped, func(d fields.Dropped) bool { return d.Path == "" })
+	}
+	step, _, _ := strings.Cut(f.what, `" `) // without the ID of an entity, so that a run notes a field only once
+	if err := f.o.lossSinceFirstReading(messageKey(step), dropped); err != nil {
+		codecs.Of(f.o.codec).Park("read the output of "+f.what, err)
+	}
+}
+
+// notesDropped reports whether the history says which fields the first readings have dropped.
+func (o *Orchestration) notesDropped() bool {
+	return o.h.Rules().HasWholeValues() && o.h.MayDecide() && !isCustom(o.codec)
+}
+
+// lossSinceFirstReading notes the fields that the code drops from a new value. In a replay, it returns an error for any other.
+func (o *Orchestration) lossSinceFirstReading(key string, dropped []fields.Dropped) error {
 	if len(dropped) == 0 {
 		return nil
 	}
 	slices.SortFunc(dropped, func(a, b fields.Dropped) int { return strings.Compare(a.Path, b.Path) })
-	log, key, rule := o.h.CodecLog(), messageKey(what), fields.NonEmpty
-	if o.isHosted() {
-		rule = fields.NonNull // a default may be true, or any number
-	}
+	log := o.h.CodecLog()
 	var paths []string
 	for _, d := range dropped {
 		if !o.h.Quiet() {
 			paths = append(paths, d.Path)
-		} else if d.Counts(rule) && !log.WasDropped(key, d.Path) {
-			return unknownField(d.Name, "")
+		} else if d.Counts(o.lossRule()) && !log.WasDropped(key, d.Path) {
+			err := unknownField(d.Name, "")
+			return codecs.ReasonOf(err).Mark(reason.AlreadyRead(err))
 		}
 	}
 	log.NoteDropped(key, paths)
 	return nil
 }
 
-// droppedFields returns what the code drops of a message in JSON; nothing if that does not fit.
+// droppedFields returns what the code drops of a message or a result in JSON; nothing if that does not fit.
 func (o *Orchestration) droppedFields(what string, data history.Payload, t reflect.Type) []fields.Dropped {
 	switch {
 	case len(data) == 0:
@@ -207,16 +230,19 @@ func (o *Orchestration) droppedFields(what string, data history.Payload, t refle
 			return dropped
 		}
 		return nil
-	case t == reflect.TypeFor[None]() && bytes.ContainsRune(plainOf(o.codec, data), '{'):
-		return []fields.Dropped{{}} // a later release may give the message a type
-	case !fields.In(t) || !fields.PlanOf(t).Scan(plainOf(o.codec, data)).MayDrop:
+	}
+	data = plainOf(o.codec, data)
+	switch {
+	case t == reflect.TypeFor[None]() && bytes.ContainsRune(data, '{'):
+		return []fields.Dropped{{}} // a later release may give the value a type
+	case !fields.In(t) || !fields.PlanOf(t).Scan(data).MayDrop:
 		return nil
 	}
 	check, value := newFieldCheck(o.registry, t, what), reflect.New(t).Interface()
-	if check == nil || recovered(func() error { return decodePayload(check.codec, what, data, value) }) != nil {
+	if check == nil || recovered(func() error { return decodePayload(JSON, what, data, value) }) != nil {
 		return nil
 	}
-	trip, _ := roundTrip(check.codec, what, data, valueAt(value)) // it has no error that decoding lacks
+	trip, _ := roundTrip(JSON, what, data, valueAt(value)) // it has no error that decoding lacks
 	return trip.Dropped(check.declared)
 }
 
@@ -229,6 +255,11 @@ func (o *Orchestration) droppedByGuest(what string, data history.Payload) (dropp
 	kind, quoted, _ := strings.Cut(what, " ")
 	name, _ := strconv.Unquote(quoted) // see [messageWhat]
 	all, misfit := o.fits(internalapi.Message{Kind: kind, Name: name}, &plain)
+	return droppedAt(plain, all), misfit == nil
+}
+
+// droppedAt returns the parts of a JSON value to which the keys and indexes from a guest lead.
+func droppedAt(plain []byte, all [][]any) (dropped []fields.Dropped) {
 	var payload any
 	if len(all) > 0 {
 		_ = json.Unmarshal(plain, &payload) // it only leaves out a number that is too large
@@ -236,7 +267,7 @@ func (o *Orchestration) droppedByGuest(what string, data history.Payload) (dropp
 	for _, steps := range all {
 		dropped = append(dropped, fields.DroppedAt(payload, steps))
 	}
-	return dropped, misfit == nil
+	return dropped
 }
 
 // refuseLoss refuses the updates of which a t would drop a field. They count as unhandled, so another release may take

@@ -59,7 +59,7 @@ func textOf(body history.Body, about topic) string {
 			return "result refused: " + why
 		}
 		if strings.HasPrefix(b.Patch, patches.DroppedFields) {
-			return "extra fields of a message dropped"
+			return "extra fields dropped"
 		}
 		if history.EditionOf(b) > 0 {
 			return "rules of the run recorded"

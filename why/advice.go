@@ -288,9 +288,9 @@ func (a advisor) onUnknownField(c history.Cause) []Advice {
 	case a.id.IsEntity():
 		return append(all, Advice{"Or let the operation fail now, so that the others can run", a.failOperation()})
 	case inMessage:
-		all = append(all, Advice{"If the field came with a bad release, withdraw that release. All runs then ignore the field. " +
-			"Other releases take over its runs, so check first that they read its inputs in the same way",
-			a.command("withdraw", []string{"RELEASE"}, "--move")})
+		all = append(all, Advice{"If the field came with a bad release, find it in this list, and withdraw it with `reprise withdraw --move`. " +
+			"Runs that have not read the field then ignore it. Other releases take over its runs, so check first that they read its inputs in the same way",
+			a.command("releases", nil)})
 	}
 	return append(slices.Concat(all, a.onWrongResult(c)), Advice{"Or end the run without running its code", a.about("terminate")})
 }

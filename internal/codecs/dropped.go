@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
-// A replay must not drop a field of a message that the first reading has kept. Nodes forget old releases, so the history
+// A replay must not drop a field of a message or a result that the first reading has kept. So the history
 // says which fields those readings have dropped. Most drop none, and a run notes each field only once.
 //
 // A field is a path of package fields. A note has only digests, because the keys of maps may be secret.

@@ -43,6 +43,8 @@ type frame struct {
 	Attempt  int64    `json:"attempt,omitempty"`
 	Run      int64    `json:"run,omitempty"`
 
+	Dropped map[int][][]any `json:"dropped,omitempty"` // the fields of results, by their futures
+
 	Target     *target  `json:"target,omitempty"`
 	Undo       *target  `json:"undo,omitempty"`
 	List       *target  `json:"list,omitempty"`

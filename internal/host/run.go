@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 
@@ -101,6 +102,10 @@ func (r *run) exchange(f fact) (commands []frame, idle frame) {
 	}
 	if f.Op == "resume" {
 		r.unanswered--
+		for _, id := range slices.Sorted(maps.Keys(idle.Dropped)) {
+			r.moveTo(f.source)
+			r.hosted.DropsOfResult(r.future(id).Future, idle.Dropped[id])
+		}
 	}
 	returns := 0
 	for _, c := range commands {

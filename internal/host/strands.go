@@ -154,11 +154,14 @@ func (r *run) waitFor(w *wait) (_ fact, ok bool) {
 		r.unanswered--
 		return fact{}, false
 	}
-	var own []int
+	var own, of []int
 	if err == nil && w.what != "" { // a race gives no result
+		if len(w.of) == 1 {
+			of = w.of
+		}
 		own = slices.DeleteFunc(slices.Concat(w.of, w.items), func(id int) bool { return !r.hosted.HasOwnResult(r.future(id).Future) })
 	}
-	return fact{frame{Op: "resume", ID: w.id, Own: own, Err: r.errors.failureOf(err), body: value}, w.source, w.what}, true
+	return fact{frame{Op: "resume", ID: w.id, Of: of, Own: own, Err: r.errors.failureOf(err), body: value}, w.source, w.what}, true
 }
 
 func (f fact) cancels() bool {

@@ -44,6 +44,9 @@ type Hosted interface {
 	Adopt(o, future any)
 	// HasOwnResult reports whether a reprise.Future has a result of the program's own code, which must show no renamed field.
 	HasOwnResult(future any) bool
+	// DropsOfResult says which fields the code has dropped from the result of a reprise.Future, as [Hosted.CheckValues] does.
+	// It does not return in a replay if the first reading has kept one of them.
+	DropsOfResult(future any, paths [][]any)
 	// EarlyEnd is called by the function of a scope or a section. With the result, another coroutine can end the work of that
 	// block while the function still waits, as if it had returned err.
 	EarlyEnd(o any) func(err error)

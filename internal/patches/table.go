@@ -133,5 +133,5 @@ var Table = map[string]Row{
 	DefaultVersion: {0, 0, "the run continues with the default version, the queue or the tags of its orchestrator"},
 	RequestKey:     {8, 0, "the idempotency key of a durable HTTP call follows"},
 	RefusedResult:  {8, 0, "a result from outside did not fit; its task and the reason follow"},
-	DroppedFields:  {8, 0, "the code has read a message without some of its fields; their digests follow"},
+	DroppedFields:  {8, 0, "the code has read a message or a result without some of its fields; their digests follow"},
 }

@@ -76,7 +76,7 @@ func ReadDropping(text string) (missing string, inMessage bool) {
 	if m := missingField.FindStringSubmatch(text); m != nil {
 		missing = m[1]
 	}
-	return missing, unreadMessage.MatchString(text)
+	return missing, unreadMessage.MatchString(text) && !strings.Contains(text, alreadyRead)
 }
 
 // ReadResult reads a text for [Misfit] or [UnknownField]. It reports whether the value is the result of a step, and

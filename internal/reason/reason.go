@@ -121,6 +121,11 @@ func Dropping(field, missing string) error {
 	return why.Mark(fmt.Errorf("%q is missing, and %s", missing, why.Text()))
 }
 
+const alreadyRead = "the run has read this value before, and now "
+
+// AlreadyRead adds to an error of [Dropping] that the first reading has kept the field.
+func AlreadyRead(dropping error) error { return fmt.Errorf(alreadyRead+"%w", dropping) }
+
 // Unwrapped returns the text of an error from where the reason begins, without what other nodes have put before it.
 func (c Code) Unwrapped(text string) string { return text[max(strings.Index(text, c.Text()), 0):] }
 

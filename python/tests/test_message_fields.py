@@ -68,13 +68,53 @@ def test_a_rollback_does_not_drop_a_new_field(python: Python, node: str, kind: s
     with reprise.SyncClient(addresses=[node]) as client:
         stop(deploy(python, client, name, "veto", kind))
         deploy(python, client, name, "old", kind)
-        for vote in {"who": "ann", "veto": True}, {"veto": True}:
+        for vote in {"who": "ann", "veto": True}, {"veto": True}, {"who": "ann", "veto": False}:
             run = client.start(reprise.Orchestrator[None, int](name))
             client.update(run, update, {"who": "ann", "trace": 1})
             with pytest.raises(reprise.CallError, match="veto"):
                 client.update(run, update, vote)
             client.raise_event(run, event, vote)
             eventually(lambda id=run.id: 'read the event "vote"' in str(client.status(id)))  # type: ignore[misc]
+
+
+PAYROLL = """
+import dataclasses, sys, pydantic, reprise
+name, field, kind = sys.argv[1:]
+more = [(field, int | None, 5)] if field == "garnish" else []
+Pay = (pydantic.create_model("Pay", gross=(int, 0), **{n: (t, d) for n, t, d in more}) if kind == "model"
+       else dataclasses.make_dataclass("Pay", [("gross", int, 0), *more]))
+
+@reprise.activity(name + ".look")
+def look(sent: dict[str, int | None]) -> dict[str, int | None]:
+    return sent
+
+@reprise.orchestrator(name)
+async def pay(o: reprise.Orchestration, sent: dict[str, int | None]) -> int:
+    typed = reprise.Activity[dict[str, int | None], Pay](name + ".look")
+    got = (await o.all([typed.start(o, sent), typed.start(o, sent)]))[0] if "all" in sent else await typed.call(o, sent)
+    await reprise.Event[None]("end").wait(o)
+    return got.gross
+
+reprise.Worker([pay, look], name=f"{name}-{field}", program=field).run()
+"""
+
+
+@pytest.mark.parametrize("kind", ["model", "dataclass"])
+def test_a_rollback_drops_no_field_of_a_result(python: Python, node: str, kind: str) -> None:
+    name = f"payroll-{kind}"
+    with reprise.SyncClient(addresses=[node]) as client:
+        worker = python("-c", PAYROLL, name, "garnish", kind)
+        results = {"garnish": 0}, {"garnish": 100, "all": 1}, {"garnish": None, "trace": 1}
+        runs = [client.start(reprise.Orchestrator[Any, int](name), {"gross": 8} | more) for more in results]
+        for run in runs:
+            eventually(lambda id=run.id: "'end'" in str(client.do("Why", {"instanceId": id})))  # type: ignore[misc]
+        stop(worker)
+        python("-c", PAYROLL, name, "old", kind)
+        for run in runs:
+            client.raise_event(run, end)
+        assert client.result(runs.pop()) == 8
+        for run in runs:
+            eventually(lambda id=run.id: 'field "garnish"' in str(client.do("Why", {"instanceId": id})))  # type: ignore[misc]
 
 
 class Line(BaseModel):

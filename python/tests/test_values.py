@@ -15,7 +15,7 @@ import pydantic
 import pytest
 
 import reprise
-from reprise._fields import INPUT, MESSAGE, OWN_RESULT, RESULT, Reading, replayed
+from reprise._fields import INPUT, MESSAGE, RESULT, Reading, replayed
 from reprise._values import shape_of
 from reprise.testing import Environment
 
@@ -229,7 +229,7 @@ def test_a_value_survives(hint: Any, value: Any, stored: str) -> None:
         (Numbered, f'{{"id":"{UUID(int=1)}"}}', replayed(INPUT), Numbered(UUID(int=1))),
         (Keyed, f'{{"id":"{UUID(int=1)}"}}', replayed(INPUT), Keyed(id=UUID(int=1))),
         (Order, '{"customer":"a","cents":1,"x":1}', MESSAGE, Order("a", 1)),
-        (Order, '{"customer":"a","cents":1,"x":{"y":0}}', INPUT, Order("a", 1)),
+        (Order, '{"customer":"a","cents":1,"x":null}', INPUT, Order("a", 1)),
         (Cart, '{"order":{"customer":"a","cents":1,"coupon":"x"}}', INPUT, Cart(Order("a", 1))),
         (Line, '{"price":1,"x":1}', RESULT, Line(price=1)),
     ],
@@ -289,11 +289,15 @@ class Note(pydantic.BaseModel):
 def test_an_own_result_has_no_unknown_field_beside_an_absent_one(hint: Any) -> None:
     shape = shape_of(hint)
     with pytest.raises(reprise.Unfit, match=r"unknown field 'title', and lacks 'label'.*ignore\('title'\)"):
-        shape.load(b'{"id":1,"title":"a"}', OWN_RESULT)
+        shape.load(b'{"id":1,"title":"a"}', Reading(own=True))
     shape.load(b'{"id":1,"title":"a"}', RESULT)
-    shape.load(b'{"id":1,"title":""}', OWN_RESULT)
-    shape.load(b'{"id":1,"title":"a","label":""}', OWN_RESULT)
-    shape_of(Cart).load(b'{"order":{"customer":"a","cents":1,"coupon":"x"}}', OWN_RESULT)
+    shape.load(b'{"id":1,"title":null}', Reading(own=True))
+    for how in INPUT, Reading(own=True):
+        for empty in b"false", b"0", b'""', b"[]", b'{"y":0}':
+            with pytest.raises(reprise.Unfit, match="'title'"):
+                shape.load(b'{"id":1,"title":%s}' % empty, how)
+    shape.load(b'{"id":1,"title":"a","label":""}', Reading(own=True))
+    shape_of(Cart).load(b'{"order":{"customer":"a","cents":1,"coupon":"x"}}', Reading(own=True))
 
 
 @pytest.mark.parametrize("way", ["call", "all", "map"])

@@ -58,7 +58,12 @@ export class Action<I extends MaybeSchema = undefined, O extends MaybeSchema = u
     if (this.target.kind === "activity") execution.messages.set(`activity ${this.name}`, this.output); // for a result from outside
     const section = this.target.kind === "operation" ? execution.current(at).section : undefined;
     const header = { op: "start", target: this.targetWith(options), section, ...more };
-    const decode = (raw: unknown, id: number) => execution.own.has(id) ? this.output.decodeOwn(raw) : this.output.decode(raw);
+    const decode = (raw: unknown, id: number) => {
+      const value = execution.own.has(id) ? this.output.decodeOwn(raw) : this.output.decode(raw);
+      const dropped = this.output.dropped(raw, value);
+      if (dropped.length > 0) (execution.droppedFields ??= {})[id] = dropped;
+      return value;
+    };
     return new Future(execution, header, at, decode, execution.orPark(at, () => this.input.encode(input)));
   }
 

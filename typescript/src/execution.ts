@@ -69,6 +69,8 @@ export class Execution {
   readonly messages = new Map<string, Codec<MaybeSchema>>();
   /** The futures of the current fact whose results the program's own code has returned. */
   own = new Set<number>();
+  /** The fields that this step has dropped from results, by their futures. */
+  droppedFields: Record<number, unknown> | undefined;
   /** Encodes the input of `continueAsNew`. The host asks again after work that may have changed it. */
   nextInput: (() => string | undefined) | undefined;
   stepping = false;
@@ -159,7 +161,8 @@ export class Execution {
     if (library) this.park(this.promises.busy.get(library) ?? this.#realWorkAt ?? this.#lastAt, notDurable);
     const { id, err, body }: Answer = this.#bug ? { err: this.#bug } : this.#answer;
     const frames = this.#bug ? [] : this.#commands;
-    frames.push(encodeFrame({ op: "idle", to: this.#to, id, err }, body));
+    frames.push(encodeFrame({ op: "idle", to: this.#to, id, err, dropped: this.droppedFields }, body));
+    this.droppedFields = undefined;
     if (this.#bug) { // if an operator lets the run fail, the functions of onFailure must still run
       this.#bug = undefined;
       this.#demands.clear();

@@ -81,7 +81,7 @@ export class Codec<S extends MaybeSchema> {
   decodeOwn(raw: unknown): Received<S> {
     const value = this.decode(raw);
     for (const { object, key, path, missing } of this.#unknownFields(raw, value)) {
-      if (missing === undefined || isEmpty(object[key])) continue;
+      if (missing === undefined || object[key] === null) continue;
       throw this.#unfit(`it has the unknown field ${path}, and lacks ${missing}; if that is its new name, keep the old one; ` +
         `if it may be dropped, add this to its object: ${JSON.stringify(key)}: z.unknown().optional()`);
     }
@@ -89,8 +89,9 @@ export class Codec<S extends MaybeSchema> {
   }
 
   /** Returns the keys and indexes that lead to each field that decode drops. */
-  dropped(raw: unknown): (string | number)[][] {
-    const fields = Map.groupBy(this.#unknownFields(raw, this.decode(raw)), ({ object }): unknown => object);
+  dropped(raw: unknown, kept: unknown = this.decode(raw)): (string | number)[][] {
+    if (!this.schema && this.#role === "result") return typeof raw === "object" && raw !== null ? [[]] : [];
+    const fields = Map.groupBy(this.#unknownFields(raw, kept), ({ object }): unknown => object);
     const below = (part: unknown, path: (string | number)[]): (string | number)[][] => {
       const items: [string | number, unknown][] = Array.isArray(part) ? Array.from(part.entries()) : isPlain(part) ? Object.entries(part) : [];
       return [...(fields.get(part) ?? []).map(({ key }) => [...path, key]), ...items.flatMap(([step, item]) => below(item, [...path, step]))];
@@ -143,7 +144,7 @@ export class Codec<S extends MaybeSchema> {
     if (verdict.issues) throw this.#unfit(verdict.issues.slice(0, 3).map(describe).join("; "));
     // Outside of an input, a dropped field counts only if its object has kept nothing.
     const lost = droppedFields(raw, verdict.value, "", []).find(({ object, key, keptNothing }) =>
-      object[key] !== null && (keptNothing || (this.#role === "input" && !isEmpty(object[key]))));
+      object[key] !== null && (keptNothing || this.#role === "input"));
     if (!lost) return verdict.value;
     const missing = this.#unknownFields(raw, verdict.value).find(({ path }) => path === lost.path)?.missing;
     const advice = missing === undefined ? "" : `, and the value lacks ${missing}; if that is its new name, keep the old one`;
@@ -256,12 +257,6 @@ function isPlain(value: unknown): value is Record<string, unknown> {
 
 function isEmptyObject(value: unknown): boolean {
   return isPlain(value) && Object.keys(value).length === 0;
-}
-
-/** An input may lose such a value. An object that has {} as a field is a set of Go. */
-function isEmpty(value: unknown): boolean {
-  if (isPlain(value)) return Object.values(value).every((item) => !isEmptyObject(item) && isEmpty(item));
-  return Array.isArray(value) ? value.length === 0 : !value;
 }
 
 /**

@@ -32,8 +32,8 @@ async function until(text: string, operation: string, request: object = {}): Pro
   while (!JSON.stringify(await client.do(operation, request)).includes(text)) await sleep(50);
 }
 
-async function deploy(name: string, field: string, made: "early" | "late"): Promise<AsyncDisposable> {
-  const worker = spawn(process.execPath, ["--input-type=module", "-e", program, node.address, name, field, made], { cwd: import.meta.dirname });
+async function deploy(name: string, field: string, made: "early" | "late", code = program): Promise<AsyncDisposable> {
+  const worker = spawn(process.execPath, ["--input-type=module", "-e", code, node.address, name, field, made], { cwd: import.meta.dirname });
   const closed = once(worker, "close");
   await until(name + field, "ListWorkers");
   return {
@@ -73,4 +73,31 @@ test("a rollback does not drop a new field", { timeout: 90_000 }, async () => {
   await assert.rejects(client.update("rollback", update, veto), /veto/);
   await client.raise("rollback", event, veto);
   await until(String.raw`\"veto\"`, "Why", { instanceId: "rollback" });
+});
+
+const payroll = `
+import { Activity, ExternalEvent, Orchestrator, Worker } from "@reprise-run/sdk";
+import { z } from "zod";
+const [address, name, field] = process.argv.slice(1);
+const output = z.object({ gross: z.number(), ...(field === "garnish" && { garnish: z.number().nullable().default(5) }) });
+const worker = new Worker({ addresses: [address], name: name + field, program: field });
+worker.bind(new Activity("look", { input: z.unknown(), output: z.unknown() }), (_, sent) => sent);
+worker.bind(new Orchestrator(name, { input: z.unknown(), output: z.number() }), async (o, sent) => {
+  const { gross } = await new Activity("look", { input: z.unknown(), output }).call(o, sent);
+  await new ExternalEvent("end").wait(o);
+  return gross;
+});
+await worker.run();`;
+
+test("a rollback drops no field of a result that the run has read", { timeout: 90_000 }, async () => {
+  const Pay = new Orchestrator("payroll", { input: unchecked<unknown>(), output: unchecked<unknown>() });
+  const first = await deploy("payroll", "garnish", "late", payroll);
+  await client.start(Pay, "garnished", { gross: 8, garnish: 0 });
+  const traced = await client.start(Pay, "traced", { gross: 8, garnish: null, trace: 1 });
+  for (const id of ["garnished", "traced"]) await until('"end"', "Why", { instanceId: id });
+  await first[Symbol.asyncDispose]();
+  await using _ = await deploy("payroll", "old", "late", payroll);
+  for (const id of ["garnished", "traced"]) await client.raise(id, new ExternalEvent("end"));
+  assert.equal(await traced.result(), 8);
+  await until(String.raw`\"garnish\"`, "Why", { instanceId: "garnished" });
 });

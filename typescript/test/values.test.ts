@@ -40,10 +40,10 @@ test("a schema must be one, and must answer at once", () => {
   assert.throws(() => inputOf(z.string().refine(() => Promise.resolve(true))).decode("a"), /asynchronously/);
 });
 
-test("an input may lose an empty field", () => {
+test("an input may lose only null", () => {
   const input = inputOf(z.object({ a: z.number() }));
-  for (const note of ["", 0, false, [], {}, { b: 0 }]) assert.deepEqual(input.decode({ a: 1, note }), { a: 1 });
-  for (const note of ["x", [0], { b: {} }]) assert.throws(() => input.decode({ a: 1, note }), /lacks the field note/);
+  assert.deepEqual(input.decode({ a: 1, note: null }), { a: 1 });
+  for (const note of ["", 0, false, [], {}, { b: 0 }, "x", [0], { b: {} }]) assert.throws(() => input.decode({ a: 1, note }), /lacks the field note/);
 });
 
 test("a schema must give the same result in a replay", () => {
@@ -71,7 +71,8 @@ test("an own result has no unknown field beside an absent one", () => {
     assert.throws(() => outputOf(answer).decodeOwn(renamed), /unknown field refund, and lacks refundOrder.*"refund": z\.unknown/);
     assert.throws(() => outputOf(z.record(z.string(), z.array(answer.nullable()))).decodeOwn({ k: [null, renamed] }), /field k\.1\.refund/);
     outputOf(answer).decode(renamed);
-    outputOf(answer).decodeOwn({ ...renamed, refund: "" });
+    outputOf(answer).decodeOwn({ ...renamed, refund: null });
+    assert.throws(() => outputOf(answer).decodeOwn({ ...renamed, refund: false }), /unknown field refund/);
     outputOf(answer).decodeOwn({ ...renamed, refundOrder: "7" });
     outputOf(answer.extend({ refund: z.unknown().optional() })).decodeOwn(renamed);
   }

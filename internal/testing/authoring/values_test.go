@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 func atLevel(level int) func(*engine.Execution) {
@@ -100,14 +101,50 @@ func TestARenamedFieldOfAResultParksEveryRun(t *testing.T) {
 			if _, err := advanceWith(atLevel(8), reading[struct{ Cents, Tax int }](&seen, option), past); err == nil || !strings.Contains(err.Error(), `"Price"`) {
 				t.Errorf("%T at level %d: the replay gives %v", codec, level, err)
 			}
+			_, custom := codec.(wrappedJSON)
+			if _, err := advanceWith(atLevel(8), reading[struct{ Tax int }](&seen, option), past); (err != nil) != (level == 8 && !custom) {
+				t.Errorf("%T at level %d: without the field, the replay gives %v", codec, level, err)
+			}
 			for _, fits := range []*reprise.Registry{
-				reading[struct{ Tax int }](&seen, option), reading[struct{ Price, Tax, Fee int }](&seen, option), reading[ignoring](&seen, option),
+				reading[struct{ Price, Tax, Fee int }](&seen, option), reading[ignoring](&seen, option),
 				reading[struct{ Price, Tax, Fee *int }](&seen, option), reading[reprise.None](&seen, option), reading[reprise.Raw](&seen, option),
 			} {
 				if _, err := advanceWith(atLevel(8), fits, past); err != nil {
 					t.Errorf("%T at level %d: %v", codec, level, err)
 				}
 			}
+		}
+	}
+}
+
+func TestAReplayDropsNoFieldOfAResultThatTheRunHasRead(t *testing.T) {
+	type old struct{ Gross int }
+	type garnished struct{ Gross, Garnish int }
+	var seen string
+	for i, c := range []struct {
+		first  *reprise.Registry
+		result string
+		notes  int
+		parks  bool
+	}{
+		{reading[garnished](&seen), `{"Gross":8000,"Garnish":100}`, 0, true},
+		{reading[garnished](&seen), `{"Gross":8000,"Garnish":100,"Trace":1}`, 1, true},
+		{reading[garnished](&seen), `{"Gross":8000,"Garnish":0,"Trace":1}`, 1, false},
+		{reading[old](&seen), `{"Gross":8000}`, 0, false},
+		{reading[old](&seen), `{"Gross":8000,"Garnish":100}`, 1, false},
+		{reading[reprise.None](&seen), `{"Gross":8000,"Garnish":100}`, 1, false},
+	} {
+		past, err := resultAt(8, c.first, history.Payload(c.result))
+		notes := slices.DeleteFunc(slices.Clone(past), func(e history.Event) bool {
+			p, ok := e.Body.(*history.PatchApplied)
+			return !ok || !strings.HasPrefix(p.Patch, patches.DroppedFields)
+		})
+		if err != nil || len(notes) != c.notes {
+			t.Errorf("case %d: the first run has %d notes, and gives %v", i, len(notes), err)
+		}
+		_, err = advanceWith(atLevel(8), reading[old](&seen), past, numberIs("1"))
+		if c.parks != (err != nil) || c.parks && !strings.Contains(err.Error(), `has read this value before, and now the code would drop the field "Garnish"`) {
+			t.Errorf("case %d: the replay gives %v", i, err)
 		}
 	}
 }
@@ -158,7 +195,7 @@ func TestARenamedOptionalFieldParksOnlyAnOwnResult(t *testing.T) {
 
 	// A result from outside is a message, also in a replay.
 	r := reading[omitted](&seen)
-	past, err := resultAt(8, reading[reprise.Raw](&seen), history.Payload(renamed))
+	past, err := resultAt(8, reading[reprise.None](&seen), history.Payload(renamed))
 	if _, parked := advanceWith(atLevel(8), r, past); err != nil || parked == nil {
 		t.Fatalf("the first run gives %v, and the replay %v", err, parked)
 	}

@@ -1,11 +1,11 @@
-"""Says which fields events and updates have, and which ones a reading drops. The host keeps runs from losing one."""
+"""Says which fields messages have, and which ones a reading drops. The host keeps runs from losing one."""
 
 import dataclasses
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 from ._connection import Header
-from ._fields import Reading
+from ._fields import RESULT, Reading, replayed
 from ._models import ModelShape
 from ._shapes import DictShape, ListShape, Shape, TupleShape, UnionShape, from_json, to_json
 from ._values import Record
@@ -78,9 +78,21 @@ def dropped_from(shape: Shape, body: bytes) -> bytes:
     """Returns the paths of the fields that a shape drops from a message, or nothing. Raises Unfit."""
     how = _Watching(message=True, replayed=True)
     shape.load(body, how)
-    if not how.lost:
-        return b""
-    data, how = from_json(body), _Watching(message=True)
+    return to_json(_paths(shape, from_json(body), _Watching(message=True))) if how.lost else b""
+
+
+def read_result(
+    shape: Shape, how: Reading, own: bool, read: Callable[[Reading], Any], data: Callable[[], Any]
+) -> tuple[Any, list[list[str | int]]]:
+    """Returns the value of a future, and for a result the paths of the fields that it drops. `data` gives its JSON."""
+    if how != RESULT:
+        return read(replayed(how)), []
+    watching = _Watching(own=own, replayed=True)
+    value = read(watching)
+    return value, _paths(shape, data(), _Watching(own=own)) if watching.lost else []
+
+
+def _paths(shape: Shape, data: Any, how: _Watching) -> list[list[str | int]]:
     shape.read(data, how)
     objects = list(_objects_in(data, []))
     paths = {id(one): path for path, one in objects}
@@ -91,7 +103,7 @@ def dropped_from(shape: Shape, body: bytes) -> bytes:
                 found.append([*paths[id(one)], key])
             else:  # a model with aliases reads a copy
                 found += [[*path, key] for path, other in objects if other.get(key) is one[key]]
-    return to_json(found)
+    return found
 
 
 def ignores_fields(shape: Shape) -> bool:

@@ -66,17 +66,16 @@ class Reading:
             counted = []
         if counted and missing:
             raise Unfit(f"it has the unknown field {counted[0]!r}, and lacks {missing[0]!r}")
-        lost = [k for k in counted if not _empty(data[k])]
-        if lost and absent and (self.own or self.whole):
+        if counted and absent and (self.own or self.whole):
             raise Unfit(
-                f"it has the unknown field {lost[0]!r}, and lacks {' and '.join(map(repr, absent[:3]))}; if you have "
-                f"renamed it, keep the stored name with reprise.Named({lost[0]!r}) or Pydantic's alias; only if the "
-                f"stored value may be lost, give its class @reprise.ignore({lost[0]!r})"
+                f"it has the unknown field {counted[0]!r}, and lacks {' and '.join(map(repr, absent[:3]))}; if you "
+                f"have renamed it, keep the stored name with reprise.Named({counted[0]!r}) or Pydantic's alias; only "
+                f"if the stored value may be lost, give its class @reprise.ignore({counted[0]!r})"
             )
         if counted and (self.exact or (has_fields and len(extra) == len(data))):
             raise Unfit(f"it has the unknown field {counted[0]!r}")
-        if lost and self.whole:
-            raise Unfit(f"the field {lost[0]!r} would be lost; add it to the type, or list it in @reprise.ignore")
+        if counted and self.whole:
+            raise Unfit(f"the field {counted[0]!r} would be lost; add it to the type, or list it in @reprise.ignore")
         if missing:
             raise Unfit(f"it lacks the field {missing[0]!r}; give that a default if it may be left out")
 
@@ -84,7 +83,6 @@ class Reading:
 INPUT = Reading(whole=True)
 RESULT = Reading()
 MESSAGE = Reading(message=True)
-OWN_RESULT = Reading(own=True)
 
 
 @functools.cache
@@ -153,9 +151,3 @@ def _equal(one: Any, other: Any) -> bool:
         return ours.keys() == theirs.keys() and all(_equal(ours[name], theirs[name]) for name in ours)
     except (RecursionError, ValueError):  # it points back to its owner, or compares as an array does
         return type(one) is type(other)
-
-
-def _empty(value: Any) -> bool:
-    if isinstance(value, dict):
-        return all(item != {} and _empty(item) for item in value.values())  # {"a": {}} is a set of Go
-    return not value

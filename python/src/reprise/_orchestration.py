@@ -8,8 +8,9 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, TypeVar, Unpack
 
 from ._blocks import Saga, Scope, enter_later
+from ._dropped import read_result
 from ._errors import Canceled
-from ._fields import OWN_RESULT, RESULT, Reading, Unfit, replayed
+from ._fields import RESULT, Reading, Unfit
 from ._futures import Future, Wait, ids_of, waiting
 from ._options import ActivityOptions, Duration, duration, time_of
 from ._run import Pending, Run
@@ -67,14 +68,19 @@ class _Results(Shape):
         self.futures = futures
 
     def read(self, data: Any, how: Reading) -> list[Any]:
-        values = []
-        for future, item in zip(self.futures, data or (), strict=True):
-            how = OWN_RESULT if future._id in future._run.own else future._how
-            try:
-                values.append(future._shape.read(item, replayed(how)))
-            except Unfit as e:
-                raise Unfit(f"{future._what}: {e}") from None
-        return values
+        return [self._read(future, item) for future, item in zip(self.futures, data or (), strict=True)]
+
+    def _read(self, future: Future[Any], item: Any) -> Any:
+        shape, run = future._shape, future._run
+        try:
+            value, paths = read_result(
+                shape, future._how, future._id in run.own, lambda how: shape.read(item, how), lambda: item
+            )
+        except Unfit as e:
+            raise Unfit(f"{future._what}: {e}") from None
+        if paths:
+            run.lost[str(future._id)] = paths
+        return value
 
 
 class Orchestration:

@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._connection import Header, pack
+from ._dropped import read_result
 from ._errors import Canceled, Error, Failure, error_of, failure_of, is_answer, printable
-from ._fields import OWN_RESULT, RESULT, Reading, Unfit, replayed
+from ._fields import RESULT, Reading, Unfit
 from ._loop import (
     ContinueAsNew,
     Loop,
@@ -22,7 +23,7 @@ from ._loop import (
     running,
     user_line,
 )
-from ._shapes import NOTHING, Shape
+from ._shapes import NOTHING, Shape, from_json
 
 _EFFECTS = frozenset(("start", "map", "batch", "undo", "detach", "send", "signal"))
 
@@ -119,6 +120,7 @@ class Run(Loop):
         self.messages: dict[tuple[str, str], Shape] = {}  # the types that the code has asked for
         self.next_input: Callable[[], bytes] = bytes  # the host asks again after work that may have changed it
         self.own: set[int] = set()  # the futures of this step whose results the program's own code has returned
+        self.lost: dict[str, Any] = {}  # the fields that this step has dropped from results, by their futures
         self._ending: list[tuple[Block, Header, bytes]] = []
         self._closing: list[Task] = []  # they run the cleanup of async generators
         self._ended = False
@@ -139,6 +141,8 @@ class Run(Loop):
                         begin()
                     elif fact["op"] == "resume":
                         self._resume(fact, body)
+                        if self.lost:
+                            idle["dropped"] = self.lost
                     elif isinstance(answer := self.functions[fact["id"]](fact, body), int):
                         idle["id"] = answer
                     else:
@@ -168,7 +172,7 @@ class Run(Loop):
             left.clear()
 
     def _resume(self, fact: Header, body: bytes) -> None:
-        pending = self.pending.pop(fact["id"])
+        pending, self.lost = self.pending.pop(fact["id"]), {}
         self.conditions.pop(pending.id, None)
         self.functions.pop(pending.id, None)
         try:
@@ -176,7 +180,12 @@ class Run(Loop):
                 pending.error = error_of(failure, self.number)
             else:
                 self.own = set(fact.get("own", ()))
-                pending.value = pending.shape.load(body, replayed(OWN_RESULT if self.own else pending.how))
+                shape = pending.shape
+                pending.value, paths = read_result(
+                    shape, pending.how, bool(self.own), lambda how: shape.load(body, how), lambda: from_json(body)
+                )
+                if paths and "of" in fact:
+                    self.lost[str(fact["of"][0])] = paths
         except Unfit as e:
             raise Refused(unfit(e)) from None
         pending.end()
