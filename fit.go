@@ -146,7 +146,7 @@ func (f *future) readResult(into any) (err error) {
 	if f.hasOwnResult() && !f.excused {
 		f.o.parkAt(what, renaming(f.o.codec, what, f.result, into))
 	}
-	if !f.excused && !f.o.isHosted() && f.o.notesDropped() { // a guest calls [hosted.DropsOfResult]
+	if !f.excused && !f.undoReads && !f.o.isHosted() && f.o.notesDropped() { // a guest calls [hosted.DropsOfResult]
 		f.parkAtLossInResult(f.o.droppedFields(what, f.result, reflect.TypeOf(into).Elem()))
 	}
 	return err

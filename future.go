@@ -152,6 +152,8 @@ type future struct {
 	data bool
 	// excused is true once a replay has gone on with a result that does not fit.
 	excused bool
+	// undoReads is true while an undo reads the result. That may drop no field at all, unless the undo is recorded.
+	undoReads bool
 	// own is true if the result is from code that the program binds itself; see [future.hasOwnResult].
 	own bool
 	// fitting is the message that its filter has decoded last, until the code gets it.

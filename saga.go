@@ -134,7 +134,9 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 	f := startStep(o, s, do, in)
 	input := keepInput(f.f, in)
 	s.add(sagaStep{what: f.f.what, future: f.f, undo: func(o *Orchestration) error {
+		f.f.undoReads = true
 		out, err := f.outcome()
+		f.f.undoReads = false
 		var dropped error
 		if err == nil {
 			_, dropped = newFieldCheck(o.registry, reflect.TypeFor[Out](), "output of "+f.f.what).loss(f.f.result, out, fields.NonEmpty)
