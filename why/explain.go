@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // Facts are what the partition of an orchestration or an entity knows about it.
@@ -126,6 +127,10 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		if l := t.last(); l.Cause.Kind == history.WaitsForDecision {
 			answer.Plan, answer.Advice = advisor{hub, l.Instance}.onDecision(l.Cause, last)
+		}
+		if builtin.IsPart(last.Name) { // that would end other items, too, and may stop the batch
+			terminate := advisor{hub, t.last().Instance}.about("terminate")
+			answer.Advice = slices.DeleteFunc(answer.Advice, func(a Advice) bool { return slices.Equal(a.Command, terminate) })
 		}
 		if t.entersBatch(w.seen) >= 0 && !t.cycle {
 			answer.explainBatch(hub, t, w.seen)

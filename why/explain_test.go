@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/builtin"
 )
 
 // cluster/internal/nodetest/why_test.go has the common causes on three nodes. These tests have what is hard to arrange there.
@@ -49,6 +51,16 @@ func TestFailureNamesItsActivity(t *testing.T) {
 	a, err := Explain("default", "a", w.look)
 	if want := `activity "reserve" (task 2) of b`; err != nil || !strings.Contains(a.String(), want) {
 		t.Errorf("%q, %v, want %q", a, err, want)
+	}
+}
+
+func TestAPartOfABatchIsNotOfferedForTermination(t *testing.T) {
+	for name, offered := range map[string]bool{"order": true, builtin.PartOf("list"): false} {
+		stuck := history.Cause{Kind: history.WaitsForActivity, Target: "refund", Task: new(int32), State: history.ActivityHeld, Until: time.Unix(9, 0)}
+		a, err := Explain("default", "a", world{"a": waits("child:b"), "b": {Name: name, Causes: []history.Cause{stuck}}}.look)
+		if err != nil || strings.Contains(fmt.Sprint(a.Advice), "terminate") != offered {
+			t.Errorf("%s: advice %v, %v", name, a.Advice, err)
+		}
 	}
 }
 
