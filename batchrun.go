@@ -347,6 +347,7 @@ func (b *batch) count(p *partState, r partReport) {
 }
 
 func (b *batch) partEnded(p *partState, f *future, err error) {
+	f.withdrawCheck() // the part names the items that are in doubt, until a retry settles them
 	r, err := valueOf[partReport](f, err)
 	failed, reported := errors.AsType[*partError](err)
 	if reported {
@@ -365,7 +366,7 @@ func (b *batch) partEnded(p *partState, f *future, err error) {
 	b.count(p, r)
 	delete(b.open, p.Part)
 	leave(&b.Open, p)
-	if p.future, p.Lent = nil, (itemRange{}); p.Aside > 0 {
+	if p.future = nil; p.Aside > 0 { // Lent stays: a part that was ended by hand may give items back after a retry
 		b.Aside = append(b.Aside, p)
 	} else if p.Failed > 0 {
 		b.Failed = append(b.Failed, p)

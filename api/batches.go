@@ -62,10 +62,10 @@ type FailedItems struct {
 	Cursor string `json:"cursor,omitempty"`
 }
 
-// FailedItem is an item of a batch whose last try has failed.
+// FailedItem is an item of a batch whose last try has failed, or that a cancellation or a termination has interrupted.
 type FailedItem struct {
 	Batch history.InstanceID `json:"batch"`
-	// Part is the run whose history has the item, and Task the number of its last try there.
+	// Part is the run whose history has the item, and Task the number of its last try there; -1 if it had none.
 	Part history.InstanceID `json:"part"`
 	Task int32              `json:"taskId"`
 	// Name is that of its activity or orchestrator. Child is the ID of its run, if it is a sub-orchestration.

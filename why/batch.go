@@ -34,7 +34,7 @@ func (a *Answer) noteBatches(to advisor, f Facts) {
 		if !b.Stopped && b.Running == 0 && b.Retrying > 0 && b.Ended()+b.Retrying+b.SetAside < b.Listed {
 			a.Sentences = append(a.Sentences, "The items that are being retried take up its whole limit, so no other item starts.")
 		}
-		failed, retrying = failed || b.Failed+b.SetAside > 0, retrying || b.Retrying > 0
+		failed, retrying = failed || batches.HasItemsToList(b), retrying || b.Retrying > 0
 		repairable = repairable || batches.Retriable(b)
 	}
 	var first []Advice
@@ -54,8 +54,11 @@ func stoppedText(b history.BatchStatus) string {
 	if b.Failed > b.Tolerate {
 		return fmt.Sprintf("It starts no further items, because it has more failed items than the %d that it tolerates.", b.Tolerate)
 	}
-	if b.AllListed || b.Failed >= batches.MaxFailedParts {
+	if b.Failed >= batches.MaxFailedParts {
 		return "It starts no further items, because it can keep no more failed ones for a retry."
+	}
+	if b.AllListed { // its code has counted more failed items than there are
+		return "It starts no further items, because one of its parts was terminated."
 	}
 	return "It starts no further items, because their listing has failed."
 }

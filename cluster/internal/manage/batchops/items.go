@@ -97,11 +97,11 @@ type pageFiller struct {
 // add adds the items of a batch. It sets the cursor if the page is full.
 func (f *pageFiller) add(ctx context.Context, ref api.InstanceRef, from cursor) error {
 	at := from
+	b, err := f.readCounts(ctx, ref)
+	if err != nil {
+		return err
+	}
 	if from.Part.ID == "" && !f.retrying {
-		b, err := f.readCounts(ctx, ref)
-		if err != nil {
-			return err
-		}
 		at.Counted, at.Unseen = b.Failed, b.Failed
 	}
 	for part, err := range f.partsFrom(ctx, ref, from.Part, !f.retrying) {
@@ -115,10 +115,13 @@ func (f *pageFiller) add(ctx context.Context, ref api.InstanceRef, from cursor) 
 			f.page.Cursor = at.String()
 			return nil
 		}
-		if part.Status == history.Canceled || part.Status == history.Terminated { // the batch counts all that it has left undone
+		var items []*item
+		if wasStopped(part.Status) { // the counts of the batch may lack these items
 			at.Unseen = 0
+			items, err = f.leftBy(ctx, part, b.outlives(part))
+		} else {
+			items, err = f.itemsOf(ctx, part.Ref, f.retrying)
 		}
-		items, err := f.itemsOf(ctx, part.Ref, f.retrying)
 		if family.UnlessGone(err) != nil {
 			return fmt.Errorf("read the part %q: %w", part.Ref.ID, err)
 		}
@@ -214,14 +217,14 @@ func (r Reader) partsFrom(ctx context.Context, batch api.InstanceRef, from histo
 type item struct {
 	api.FailedItem
 	first    int32 // its first decision
-	canceled bool  // by its part, so that is no failure of its own
+	canceled bool  // by its part
 }
 
 // itemsOf returns the items of a part that have failed, or else those that are being retried.
 func (r Reader) itemsOf(ctx context.Context, part api.InstanceRef, retrying bool) ([]*item, error) {
 	if !retrying {
-		all, err := r.unfinished(ctx, part)
-		return slices.DeleteFunc(all, func(it *item) bool { return it.Failure == nil }), err
+		t, err := r.readTries(ctx, part)
+		return slices.DeleteFunc(t.unfinished(), func(it *item) bool { return it.Failure == nil || it.canceled }), err
 	}
 	in, err := r.Trees.Status(ctx, api.StatusRequest{Instance: part})
 	if err != nil {
@@ -231,8 +234,8 @@ func (r Reader) itemsOf(ctx context.Context, part api.InstanceRef, retrying bool
 	if open = slices.DeleteFunc(open, func(o openItem) bool { return len(o.failing) == 0 }); err != nil || len(open) == 0 {
 		return nil, err
 	}
-	all, err := r.unfinished(ctx, part)
-	return slices.DeleteFunc(all, func(it *item) bool {
+	t, err := r.readTries(ctx, part)
+	return slices.DeleteFunc(t.unfinished(), func(it *item) bool {
 		i := slices.IndexFunc(open, func(o openItem) bool { return o.task == it.Task })
 		if i >= 0 {
 			c := open[i].failing[0]
@@ -242,14 +245,14 @@ func (r Reader) itemsOf(ctx context.Context, part api.InstanceRef, retrying bool
 	}), err
 }
 
-// unfinished reads the history of a part, and returns the items that are not done, in the order of their starts.
-func (r Reader) unfinished(ctx context.Context, part api.InstanceRef) ([]*item, error) {
+// readTries reads the history of a part.
+func (r Reader) readTries(ctx context.Context, part api.InstanceRef) (tries, error) {
 	for {
 		t := tries{part: part.ID, byKey: make(map[string]*item), keys: make(map[int32]string)}
 		for req := (api.HistoryRequest{Instance: part}); ; {
 			page, err := r.Trees.History(ctx, req)
 			if err != nil {
-				return nil, err
+				return tries{}, err
 			}
 			if req.FromEpisode > 0 && page.Execution != t.execution { // it was rewound meanwhile
 				break
@@ -259,7 +262,7 @@ func (r Reader) unfinished(ctx context.Context, part api.InstanceRef) ([]*item, 
 				t.note(e)
 			}
 			if req.FromEpisode = page.NextEpisode; page.NextEpisode == 0 {
-				return slices.SortedFunc(maps.Values(t.byKey), func(a, b *item) int { return cmp.Compare(a.first, b.first) }), nil
+				return t, nil
 			}
 		}
 	}
@@ -271,6 +274,14 @@ type tries struct {
 	execution history.ExecutionID
 	byKey     map[string]*item
 	keys      map[int32]string // by decision
+	// begun counts the items that have had a try, and untold those that were done after the last report to the batch.
+	begun, untold int
+	reported      bool
+}
+
+// unfinished returns the items that have begun and are not done, in the order of their starts.
+func (t *tries) unfinished() []*item {
+	return slices.SortedFunc(maps.Values(t.byKey), func(a, b *item) int { return cmp.Compare(a.first, b.first) })
 }
 
 func (t *tries) note(e history.Event) {
@@ -280,9 +291,15 @@ func (t *tries) note(e history.Event) {
 	case *history.SubOrchestrationInstanceCreated:
 		t.start(e.ID, string(b.Instance), api.FailedItem{Name: b.Name, Child: b.Instance, Input: api.Value(b.Input)})
 	case *history.TaskCompleted:
-		delete(t.byKey, t.keys[b.TaskID])
+		t.complete(b.TaskID)
 	case *history.SubOrchestrationInstanceCompleted:
-		delete(t.byKey, t.keys[b.TaskID])
+		t.complete(b.TaskID)
+	case *history.EventSent:
+		t.reported, t.untold = true, 0
+	case *history.TimerCreated:
+		if !b.FireAt.After(e.Time) { // the part fails after this timer, with a report
+			t.reported, t.untold = true, 0
+		}
 	case *history.TaskFailed:
 		t.fail(b.TaskID, b.Failure, e.Time)
 	case *history.SubOrchestrationInstanceFailed:
@@ -299,13 +316,19 @@ func (t *tries) note(e history.Event) {
 func (t *tries) start(task int32, key string, first api.FailedItem) {
 	if t.keys[task] = key; t.byKey[key] == nil {
 		t.byKey[key] = &item{FailedItem: first, first: task}
+		t.begun++
 	}
 	it := t.byKey[key]
 	it.Part, it.Task, it.Failure, it.canceled = t.part, task, nil, false
 }
 
+func (t *tries) complete(task int32) {
+	delete(t.byKey, t.keys[task])
+	t.untold++
+}
+
 func (t *tries) fail(task int32, f *history.Failure, at time.Time) {
-	if it := t.byKey[t.keys[task]]; it != nil && !it.canceled {
+	if it := t.byKey[t.keys[task]]; it != nil {
 		it.Failure, it.Time = cmp.Or(f, &history.Failure{}), at.UTC()
 	}
 }

@@ -36,6 +36,8 @@ type batch struct {
 	history.BatchStatus
 	run   api.Instance
 	parts []openPart
+
+	stoppedAt time.Time // zero unless it was canceled or terminated
 }
 
 // openPart is a part that has not ended.
@@ -106,6 +108,12 @@ func (r Reader) readCounts(ctx context.Context, ref api.InstanceRef) (b batch, e
 	}
 	b.run.Input = nil // it may have a page of items
 	b.BatchStatus, err = batches.Describe(ref.ID, b.run.Execution, b.run.Status, b.run.CustomStatus, r.Clock())
+	if err == nil {
+		b.stoppedAt, err = r.stoppedAt(ctx, b.run)
+	}
+	if err == nil {
+		err = r.correctCounts(ctx, &b)
+	}
 	return b, err
 }
 

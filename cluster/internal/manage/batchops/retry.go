@@ -141,9 +141,12 @@ func (r Retrier) plan(ctx context.Context, in api.Instance, undone history.Undon
 		return p, err
 	}
 	for _, b := range all {
-		if b.Status == history.Canceled || b.Status == history.Terminated {
-			p.notes = append(p.notes, fmt.Sprintf("The batch %q was %s, so its items do not run again.",
-				b.Title(), strings.ToLower(b.Status.String())))
+		if wasStopped(b.Status) {
+			note, err := r.stoppedNote(ctx, b)
+			if err != nil {
+				return p, err
+			}
+			p.notes = append(p.notes, note)
 			continue
 		}
 		s, err := r.stepFor(ctx, b)
@@ -215,9 +218,9 @@ func (r Retrier) stepFor(ctx context.Context, b batch) (s step, err error) {
 	return s, err
 }
 
-// hasFailedPart reports whether a part has failed before a time; zero: ever.
+// hasFailedPart reports whether a part has failed or was stopped before a time; zero: ever.
 func (r Reader) hasFailedPart(ctx context.Context, batch api.InstanceRef, before time.Time) (bool, error) {
-	filter := history.Filter{Parent: batch.ID, Name: builtin.AllParts, Status: []history.Status{history.Failed}, Completed: history.Period{To: before}}
+	filter := history.Filter{Parent: batch.ID, Name: builtin.AllParts, Status: []history.Status{history.Failed, history.Canceled, history.Terminated}, Completed: history.Period{To: before}}
 	for cursor := ""; ; {
 		page, err := r.Trees.List(ctx, batch.Hub, filter, cursor)
 		if cursor = page.Cursor; err != nil || len(page.Instances) > 0 || cursor == "" {

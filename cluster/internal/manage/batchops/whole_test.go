@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"strings"
 	"sync/atomic"
@@ -228,19 +229,140 @@ func TestAllBatchesOfARunAreCovered(t *testing.T) {
 	})
 }
 
-func TestCanceledItemsHaveNotFailed(t *testing.T) {
-	for _, child := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			w := &world{items: 1 << 20, broken: map[int]error{1: errBroken, 2: errDown}}
-			w.start(t, importAll, job{Tolerate: 9, Again: true, Child: child})
-			time.Sleep(1050 * time.Millisecond)
-			w.must(client.Cancel(t.Context(), w.c, "run"))
-			w.ends("run", history.Canceled)
-			if w.hasFailed(1); w.batch().Failed != 1 {
-				t.Errorf("the batch is %+v", w.batch())
-			}
-		})
+// listed returns the errors of the items in the list. Its pages are short, so that they end within parts.
+func (w *world) listed() map[int]error {
+	w.t.Helper()
+	all, rows := map[int]error{}, 0
+	for f, err := range client.FailedItems[int](w.t.Context(), w.c, "run") {
+		w.must(err)
+		all[f.Item] = f.Err
 	}
+	for _, err := range w.c.FailedItems(w.t.Context(), api.FailedItemsParams{ID: "run", Limit: 7}) {
+		w.must(err)
+		rows++
+	}
+	if rows != len(all) {
+		w.t.Fatalf("%d rows for %d items", rows, len(all))
+	}
+	return all
+}
+
+func (w *world) stop(id history.InstanceID, how history.Status) {
+	w.t.Helper()
+	if how == history.Canceled {
+		w.must(client.Cancel(w.t.Context(), w.c, id))
+	} else {
+		w.must(w.c.Terminate(w.t.Context(), id, nil))
+	}
+	w.ends(id, how)
+}
+
+func eachStop(t *testing.T, test func(t *testing.T, how history.Status, child bool)) {
+	for _, how := range []history.Status{history.Canceled, history.Terminated} {
+		for _, child := range []bool{false, true} {
+			t.Run(fmt.Sprint(how, " child=", child), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { test(t, how, child) })
+			})
+		}
+	}
+}
+
+func TestAStoppedBatchListsInterruptedItems(t *testing.T) {
+	eachStop(t, func(t *testing.T, how history.Status, child bool) {
+		w := &world{items: 400, broken: map[int]error{1: errBroken, 2: errDown}}
+		w.start(t, importAll, job{Tolerate: 9, Again: true, Child: child})
+		time.Sleep(1050 * time.Millisecond)
+		w.stop("run", how)
+		time.Sleep(time.Minute)
+		all := w.listed()
+		if !errors.Is(all[1], errBroken) || !errors.Is(all[2], reprise.ErrOutcomeUnknown) || len(all) > 17 || w.batch().Failed != 1 {
+			t.Errorf("the batch is %+v, and lists %v", w.batch(), all)
+		}
+		_, err := w.c.RetryBatch(t.Context(), "run", "")
+		w.refused("reprise rewind run --allow-repeats", err)
+		w.repair()
+		w.must(w.c.RewindWith(t.Context(), "run", client.RewindOptions{Undone: history.Undone("").AllowRepeats()}))
+		w.ends("run", history.Completed)
+	})
+}
+
+// The part is stopped with items that are done, that run, and that have not begun.
+func TestAStoppedPartListsWhatItsBatchCounts(t *testing.T) {
+	eachStop(t, func(t *testing.T, how history.Status, child bool) {
+		ctx, w := t.Context(), (&world{items: 400}).start(t, importAll, job{Child: child})
+		time.Sleep(750 * time.Millisecond)
+		w.stop(w.first(client.Filter{Name: builtin.AllParts, Status: []history.Status{history.Running}}).ID, how)
+		w.ends("run", history.Failed)
+		time.Sleep(time.Minute)
+		all, notBegun := w.listed(), 0
+		w.mu.Lock()
+		for item, err := range all {
+			if w.keys[item] == "" && errors.Is(err, reprise.ErrNotBegun) {
+				notBegun++
+			} else if !errors.Is(err, reprise.ErrOutcomeUnknown) {
+				t.Errorf("item %d may have run, and is listed with %v", item, err)
+			}
+		}
+		w.mu.Unlock()
+		if b := w.batch(); b.Failed != int64(len(all)) || notBegun == 0 {
+			t.Errorf("the batch is %+v, and lists %v", b, all)
+		}
+		w.retry("run", history.Undone("").AllowRepeats(), fmt.Sprintf("runs %d failed items", len(all)), true)
+		w.ends("run", history.Completed)
+		page, err := w.c.ListPage(ctx, client.Filter{WaitsFor: "check"})
+		if b := w.batch(); err != nil || len(page.Instances) > 0 || b.Done != 400 || b.Failed != 0 {
+			t.Errorf("the batch is %+v, and to check are %+v, %v", b, page.Instances, err)
+		}
+	})
+}
+
+// The batch tolerates the items of the part, and goes on. When the part runs again, its lease is over.
+func TestRetryOfAStoppedPartWhileItsBatchRuns(t *testing.T) {
+	eachStop(t, func(t *testing.T, how history.Status, child bool) {
+		w := (&world{items: 3000}).start(t, importAll, job{Tolerate: 1000, Child: child})
+		time.Sleep(750 * time.Millisecond)
+		w.stop(w.first(client.Filter{Name: builtin.AllParts, Status: []history.Status{history.Running}}).ID, how)
+		time.Sleep(12 * time.Second)
+		_, err := w.c.RetryBatch(t.Context(), "run", "")
+		w.must(err)
+		time.Sleep(time.Minute)
+		if b := w.batch(); !b.Status.Ended() || b.Ended() != 3000 || !child && b.Failed > 0 || int64(len(w.listed())) != b.Failed {
+			t.Errorf("the batch is %+v, and lists %v", b, w.listed())
+		}
+		w.retry("run", history.Undone("").AllowRepeats(), "", true) // children that were stopped need that
+		if b := w.batch(); b.Done != 3000 {
+			t.Errorf("the batch is %+v", b)
+		}
+	})
+}
+
+func TestARetrySettlesAStoppedPart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, release := reprise.NewRegistry(), make(chan struct{})
+		reprise.Bind(r, index, func(context.Context, int) (reprise.None, error) { <-release; return reprise.None{}, nil })
+		reprise.Bind(r, listPages, func(context.Context, int) (reprise.Page[int, int], error) {
+			return reprise.Page[int, int]{Items: []int{0, 1, 2, 3}}, nil
+		})
+		reprise.Bind(r, importAll, func(o *reprise.Orchestration, _ job) (string, error) {
+			_, err := reprise.Batch(o, listPages, index, 4)
+			return "", err
+		})
+		w := &world{t: t, Node: reprisetest.Start(t, r)}
+		w.c = w.Client()
+		w.must(client.Run(t.Context(), w.c, importAll, job{}, client.WithID("run")))
+		time.Sleep(2 * time.Second)
+		w.stop(w.first(client.Filter{Name: builtin.AllParts}).ID, history.Terminated)
+		close(release)
+		w.ends("run", history.Failed)
+		if all := w.listed(); len(all) != 2 || w.batch().Failed != 2 {
+			t.Errorf("the batch is %+v, and lists %v", w.batch(), all)
+		}
+		w.retry("run", "", "2 failed items", true)
+		w.ends("run", history.Completed)
+		if n := w.count(client.Filter{WaitsFor: "check"}); n != 0 {
+			t.Errorf("%d runs have steps to check", n)
+		}
+	})
 }
 
 func TestARetrySaysWhatHoldsItUp(t *testing.T) {

@@ -181,7 +181,7 @@ func printBatches(row statusRow, all []history.BatchStatus, hint func(command st
 		if b.LastError != "" {
 			row("", "last error: %s", b.LastError)
 		}
-		failed, retriable = failed || b.Failed+b.SetAside > 0, retriable || b.Failed+b.SetAside > 0 && batches.Retriable(b)
+		failed, retriable = failed || batches.HasItemsToList(b), retriable || b.Failed+b.SetAside > 0 && batches.Retriable(b)
 	}
 	if failed {
 		row("Failed items", "list them: %s", hint("batch failed"))
