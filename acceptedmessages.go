@@ -166,7 +166,9 @@ func (r *running) stop(err *CanceledError, at stage) {
 	if r.hasOldRules() || r.h.ReadOnly() || err != b.home.whyNoMessage() {
 		return
 	}
-	if b.stopped = err; b.losesWork(err, at) && !b.named && !b.home.inBackground() {
+	block := b.home.finishingBlock()
+	counts := !b.home.inBackground() || block != nil && block.finishing.servesInBackground && b.serves(block)
+	if b.stopped = err; b.losesWork(err, at) && !b.named && counts {
 		b.named = true
 		r.askForCheck(history.StepToCheck{Step: "the work of " + b.accepted.what, TaskID: history.NoID, Cause: history.Unfinished}, nil)
 	}

@@ -27,7 +27,7 @@ type finishing struct {
 	// admitsAll is true until each coroutine has come to its next wait.
 	admitsAll bool
 	continues bool // as new
-	// servesInBackground is true if it also waits for the calls that work on a message in the background.
+	// servesInBackground is true if the work on a message in the background counts like any other.
 	servesInBackground bool
 }
 
@@ -69,15 +69,17 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 			r.h.Yield(uint64(s.born))
 		}
 		s.finishing.admitsAll = false
-		s.finishing.servesInBackground = s.callsInBackgroundFor(s) && r.h.Rules().Corrected(patches.ServesInBackground)
+		inBackground := func(home *scope) bool { return home.inBackgroundOf(s) }
+		atWork := func(home *scope) bool { return home.worksFor(s) }
+		s.finishing.servesInBackground = s.hasServer(s, inBackground) && r.h.Rules().Corrected(patches.ServesInBackground)
 		works := func() bool {
-			return s.err == nil && (s.worksFor(s) || s.finishing.servesInBackground && s.callsInBackgroundFor(s))
+			return s.err == nil && (s.worksFor(s) || s.finishing.servesInBackground && s.hasServer(s, atWork))
 		}
-		worked := works()
+		served := s.hasServer(s, atWork) && works()
 		if !r.letFinish(s, works) && ended != errReturned {
 			ended = tooSlow(s.born)
 		}
-		if next, ok := errors.AsType[*continuation](searchable(err)); ok && worked {
+		if next, ok := errors.AsType[*continuation](searchable(err)); ok && served {
 			next.refresh()
 		}
 	}
@@ -150,14 +152,13 @@ func (s *scope) worksFor(block *scope) bool {
 	return false
 }
 
-// callsInBackgroundFor reports whether a branch in the background waits for a call on behalf of a message. Its sleeps do not
-// count: they may be those of a loop that a message has once woken.
-func (s *scope) callsInBackgroundFor(block *scope) bool {
-	if b := s.branch; b != nil && b.stopped == nil && b.serves(block) && b.awaits != nil && b.awaits.call != nil && s.inBackgroundOf(block) {
+// hasServer reports whether the scope has a branch that serves the block, and whose own scope meets a condition.
+func (s *scope) hasServer(block *scope, meets func(home *scope) bool) bool {
+	if b := s.branch; b != nil && b.stopped == nil && b.serves(block) && meets(s) {
 		return true
 	}
 	for inner := range s.inner {
-		if inner.callsInBackgroundFor(block) {
+		if inner.hasServer(block, meets) {
 			return true
 		}
 	}

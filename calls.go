@@ -106,8 +106,11 @@ func (a *attempts) fail(last error) {
 		}
 	}
 	if t.unclear && a.about.Kind != history.WaitsForEntity && !f.noEffect {
-		if t.gaveUp, a.o.lastGivenUp = a.o.h.Now(), f; t.outlasted && aborted {
+		if t.gaveUp = a.o.h.Now(); t.outlasted && aborted {
 			t.gaveUp = a.requested
+		}
+		if newest := a.o.lastGivenUp; newest == nil || t.gaveUp.After(newest.trail.gaveUp) {
+			a.o.lastGivenUp = f
 		}
 	}
 	if t.follow(cmp.Or(t.grace, a.o.grace())); a.o.h.MayWait() || aborted {

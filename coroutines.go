@@ -27,7 +27,8 @@ import (
 func (o *Orchestration) Go(fn func(o *Orchestration)) { o.startBranch(fn) }
 
 // Background is [Orchestration.Go] for work that never finishes by itself, such as the renewal of a lease. It goes on
-// while the other work of its scope finishes, and is canceled then, unless it is at a call for a message that it has taken. The status does not ask a person to check its calls.
+// while the other work of its scope finishes, and is canceled then. The status does not ask a person to check its calls.
+// But if it takes a message, its work on that gets the time to finish, as in any coroutine.
 func (o *Orchestration) Background(fn func(o *Orchestration)) {
 	if b := o.startBranch(fn); !o.hasOldRules() {
 		b.home.background = true

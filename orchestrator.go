@@ -335,8 +335,8 @@ func ChildVersion(version string) ChildOption {
 //	}
 //
 // The instance keeps its ID, parent, tags and version, and the events and updates that it
-// has not looked at. Pending work ends as after a success; see [Orchestration.Scope]. What that work
-// changes reaches the next execution only if in is a pointer or a map. Otherwise first wait for the work.
+// has not looked at. Pending work ends as after a success; see [Orchestration.Scope]. What the work on a message
+// changes meanwhile reaches the next execution only if in is a pointer or a map. Otherwise first wait for the work.
 //
 // If the scope of o is canceled, ContinueAsNew returns the *[CanceledError] instead.
 //
@@ -363,7 +363,10 @@ func (d orchestrator) continueAsNew(o *Orchestration, in any, opts []ContinueOpt
 	if err != nil {
 		return err
 	}
-	next := &continuation{input: input, encode: encode, shielded: o.shielded()}
+	next := &continuation{input: input, shielded: o.shielded()}
+	if k := reflect.ValueOf(in).Kind(); k == reflect.Pointer || k == reflect.Map || k == reflect.Func { // a copy would change only in part
+		next.encode = encode
+	}
 	for _, opt := range opts {
 		opt(next)
 	}
@@ -401,15 +404,18 @@ func (o *Orchestration) ShouldContinueAsNew() bool { return o.h.IsHistoryLong() 
 // continuation is the error of an orchestrator that continues as new.
 type continuation struct {
 	input   history.Payload
-	encode  func() (history.Payload, error)
-	version string // empty: it stays the same
+	encode  func() (history.Payload, error) // nil if the input is a copy
+	version string                          // empty: it stays the same
 	// shielded is true if a cancellation of the orchestration does not stop it.
 	shielded bool
 }
 
-// refresh encodes the input again, because work that has finished since may have changed it. The function has returned,
+// refresh encodes the input again, because the work on a message that has finished since may have changed it. The function has returned,
 // so an error can only park the run.
 func (c *continuation) refresh() {
+	if c.encode == nil {
+		return
+	}
 	var err error
 	if c.input, err = c.encode(); err != nil {
 		panic(err)

@@ -32,7 +32,7 @@ func TestTheWorkOnAMessageReachesTheNextExecution(t *testing.T) {
 			o.Background(func(o *reprise.Orchestration) {
 				for cents, err := repaid.Await(o); err == nil; cents, err = repaid.Await(o) {
 					for _, step := range []string{"debit", "book"} {
-						if _, err := record.Call(o, step); err != nil {
+						if _, err := reprise.WithTimeout(o, time.Hour, record.Start(o, step)); err != nil || o.Sleep(time.Second) != nil {
 							return
 						}
 					}
@@ -51,6 +51,30 @@ func TestTheWorkOnAMessageReachesTheNextExecution(t *testing.T) {
 		mustSucceed(t, client.Raise(t.Context(), c, run.ID(), repaid, 100))
 		if left, err := run.Result(t.Context()); left != 900 || err != nil || strings.Join(bank.read(), " ") != "debit book" {
 			t.Errorf("%d are left after the steps %q; %v", left, bank.read(), err)
+		}
+	})
+}
+
+func TestWorkOnAMessageInTheBackgroundIsNamedIfItIsCutOff(t *testing.T) {
+	month, repaid := reprise.NewOrchestrator[reprise.None, reprise.None]("month"), reprise.NewEvent[int]("repaid")
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, month, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
+			o.Background(func(o *reprise.Orchestration) {
+				if _, err := repaid.Await(o); err == nil {
+					_ = o.Sleep(time.Hour)
+				}
+			})
+			return none, o.Sleep(time.Minute)
+		})
+		c := start(t, r).Client()
+		run, err := client.Run(t.Context(), c, month, reprise.None{})
+		mustSucceed(t, err)
+		mustSucceed(t, client.Raise(t.Context(), c, run.ID(), repaid, 100))
+		_, err = run.Result(t.Context())
+		mustSucceed(t, err)
+		if in, err := run.Status(t.Context()); err != nil || len(in.ToCheck) != 1 || !strings.Contains(in.ToCheck[0].Step, "repaid") {
+			t.Errorf("the steps to check are %v; %v", in.ToCheck, err)
 		}
 	})
 }
