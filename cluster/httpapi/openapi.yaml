@@ -454,6 +454,7 @@ components:
         from: {type: integer, description: The step to which the run goes back.}
         uncancels: {type: boolean, description: The run would forget its cancellation.}
         stops: {type: boolean, description: "The run has not ended, and is stopped first."}
+        keepOnly: {type: boolean, description: "Steps were undone, and they can only be kept, not redone."}
         steps: {type: array, items: {$ref: "#/components/schemas/PlannedStep"}}
         moreSteps: {type: integer}
         recorded: {type: boolean, description: The history of the parked run has a step that is held back. Other code cannot change it.}
