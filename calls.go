@@ -14,8 +14,8 @@ import (
 // A call returns what has happened. A cancellation only asks it to end, and its future is done when
 // the outcome is known, or when the grace is over.
 
-// WithGrace sets how long a run waits for an activity that was canceled or has timed out, how long a saga waits before it
-// undoes a step whose outcome is unknown, and how long a critical section may go on after a cancellation. The default is [DefaultGrace]. You may change it while runs are open.
+// WithGrace sets how long a run waits for an activity that was canceled or has timed out, and how long a
+// critical section may go on after a cancellation. The default is [DefaultGrace]. You may change it while runs are open.
 //
 // Once an activity is canceled, this time replaces its own time limits.
 func WithGrace(d time.Duration) RegistryOption {

@@ -73,7 +73,7 @@ func awaitEnd(o *Orchestration, grace time.Duration, all []*future) {
 
 // awaitRequests begins the wait for the requests of calls whose outcome is unknown, and returns a function that ends it. An
 // activity that has given up on a request returns, but the service may still be working on it. Nothing shows when that
-// ends, so it gets the whole grace.
+// ends, so it gets the whole grace, up to the default. A longer grace is for functions that are slow to end.
 func awaitRequests(o *Orchestration, grace time.Duration, all []*future) (wait func()) {
 	var newest *trail
 	for _, f := range all {
@@ -85,7 +85,7 @@ func awaitRequests(o *Orchestration, grace time.Duration, all []*future) (wait f
 	if newest != nil && o.h.Rules().Corrected(patches.AwaitsRequests) {
 		step := newest.lastBegun
 		step.Local = true
-		waits = o.h.AwaitStep(step, newest.gaveUp.Add(grace), func(bool) { waits = false })
+		waits = o.h.AwaitStep(step, newest.gaveUp.Add(min(grace, DefaultGrace)), func(bool) { waits = false })
 	}
 	return func() { o.wait(func() bool { return !waits }) }
 }

@@ -27,7 +27,7 @@ import (
 //		return reprise.StepWithOutput(o, &saga, Charge, Refund, in).Await(o)
 //	}
 type Saga struct {
-	// Grace is how long an undo waits for a step whose outcome is unknown, as after a cancellation or a timeout.
+	// Grace limits the wait of an undo for a step whose function or request runs on after a cancellation or a timeout.
 	// 0 means that of the registry; see [WithGrace]. Set it before the first step.
 	Grace time.Duration
 	// OwnKeys says that steps give services a key of their own, such as the order number, and not [AttemptInfo].Key.

@@ -269,7 +269,7 @@ func (c Cause) String() string {
 	case c.Kind == WaitsForTimer && c.State == CodeBacksOff:
 		return fmt.Sprintf("%s from %s, after %s", c.Reason, shortTime(c.Until), c.LastFailure)
 	case c.Kind == WaitsForTimer && c.State == StepRunsOn:
-		return fmt.Sprintf("what %s may still be doing after a cancellation, a timeout or a lost connection, at most until %s", c.Reason, shortTime(c.Until))
+		return fmt.Sprintf("%s to return, and its request to end, after a cancellation, a timeout or the loss of its worker or node, at most until %s", c.Reason, shortTime(c.Until))
 	case c.Kind == WaitsForTimer && c.State == WorkFinishes:
 		return fmt.Sprintf("%s, which is canceled unless it finishes by %s", c.Reason, shortTime(c.Until))
 	case c.Kind == WaitsForTimer && c.Task == nil:

@@ -237,7 +237,7 @@ func TestAwaitEndUnderOldRules(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		in, err := h.Status(t.Context())
 		if err != nil || len(in.Causes) != 1 || in.Causes[0].State != history.StepRunsOn || in.Causes[0].Name != "charge" ||
-			!strings.Contains(in.Waiting[0], "may still be doing") {
+			!strings.Contains(in.Waiting[0], "loss of its worker") {
 			t.Errorf("it waits for %v; %v", in.Causes, err)
 		}
 		crashed := time.Now()

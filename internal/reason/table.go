@@ -156,7 +156,7 @@ var table = []row{
 	}},
 	{code: Panicked, label: "panicked", person: true, advice: []Advice{
 		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself, unless a canary or a withdrawal keeps it from that release. The log of the {host} that ran it has the stack"},
-		{"Or let the run fail. If it uses a saga, that undoes its completed steps. In TypeScript and Python, catch, except and finally run no steps. Its status then has the message and the stack, also encrypted ones", "let-fail"},
+		{"Or let the run fail. If it uses a saga, that undoes its completed steps. Steps in catch, except and finally do not run. Its status then has the message and the stack, also encrypted ones", "let-fail"},
 	}},
 	{code: OperationPanicked, within: Panicked, person: true, advice: []Advice{
 		{Text: "Run the previous release, or a repaired one, on at least one {host}. The entity continues there by itself, unless a canary or a withdrawal keeps it from that release. The log of the {host} that ran it has the whole stack"},

@@ -111,7 +111,8 @@ func (s *shop) wantWaitForDiscount(refs ...api.InstanceRef) {
 	s.t.Helper()
 	for _, ref := range refs {
 		a, err := s.liveNode().Why(s.within(time.Minute), ref)
-		if err != nil || !strings.Contains(a.String(), `are", because the code would drop the field "Discount"`) || !strings.Contains(fmt.Sprint(a.Advice), "end the canary") {
+		text := strings.Replace(a.String(), "the run has read this value before, and now ", "", 1) // as after a rollback
+		if err != nil || !strings.Contains(text, `are", because the code would drop the field "Discount"`) || !strings.Contains(fmt.Sprint(a.Advice), "end the canary") {
 			s.t.Errorf("why %s: %s %v, %v", ref.ID, a.String(), a.Advice, err)
 		}
 	}
