@@ -21,7 +21,7 @@ func TestTheWorkOnAMessageReachesTheNextExecution(t *testing.T) {
 		var bank graceBank
 		r := reprise.NewRegistry()
 		reprise.Bind(r, record, reprise.NoOutput(func(_ context.Context, what string) error {
-			time.Sleep(3 * time.Second)
+			time.Sleep(3 * time.Second) // simulated; the month ends meanwhile
 			bank.note(what)
 			return nil
 		}))

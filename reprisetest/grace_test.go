@@ -205,7 +205,7 @@ func TestUndoWaitsForARequestThatItsStepHasGivenUp(t *testing.T) {
 					return reprise.Step(o, &saga, c.step, graceRefund, in).Await(o)
 				}))
 				_, err := client.Execute(t.Context(), n.Client(), graceOrder, c.in, client.WithTimeout(2*time.Second))
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // simulated; the bank ends its work
 				if got := strings.Join(b.read(), " "); got != "begin end refund" {
 					t.Errorf("got %q; error: %v", got, err)
 				}

@@ -139,7 +139,7 @@ func TestAListDoesNotBeginAgain(t *testing.T) {
 			n := w.start("n1", 1)
 			w.ready()
 			ref := w.submit(importRun)
-			time.Sleep(time.Minute)
+			time.Sleep(time.Minute) // simulated; a list that begins again would never end
 			if in := w.status(n, ref); in.Status != want || bank.of("") != "1 2" {
 				t.Errorf("with the last cursor %q, the run is %v, and has paid %s", afterLast, in.Status, bank.of(""))
 			}
