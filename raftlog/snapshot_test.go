@@ -38,8 +38,10 @@ func TestFollowerReturnsBySnapshot(t *testing.T) {
 		}
 		for round := range 2 {
 			write(20)
-			before := away.group[1].Stats().LastIndex
 			away.crash(round * 50)
+			// The follower gets entries until it crashes, so only the leader's log says what it can have.
+			l, _ := c.leader(1)
+			before := l.group[1].Stats().LastIndex
 			write(200)
 			c.eventually("the log is truncated", func() bool {
 				l, _ := c.leader(1)
