@@ -230,3 +230,21 @@ func TestDeliveredRowsGoAfterSixDays(t *testing.T) {
 		keptAfter(6*24*time.Hour+time.Hour, 0)
 	})
 }
+
+func TestDeliveredRowsGoWhenTheOptionSays(t *testing.T) {
+	r, ctx := newRig(t, SQLite), t.Context()
+	for _, bad := range []time.Duration{-time.Second, 7 * 24 * time.Hour} {
+		if _, err := New(r.box.db, SQLite, r.c, WithKeepDelivered(bad)); err == nil {
+			t.Errorf("%v is accepted", bad)
+		}
+	}
+	WithKeepDelivered(time.Hour)(r.box)
+	r.must(Signal(ctx, r.box, r.alone(), journal.Key("a"), note, 1))
+	r.tryDue()
+	for i, d := range []time.Duration{59 * time.Minute, 61 * time.Minute} {
+		r.after(d)
+		if r.box.maintainOnce(ctx); r.kept() != 1-i {
+			t.Errorf("after %v, %d rows are kept", d, r.kept())
+		}
+	}
+}
