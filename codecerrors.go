@@ -139,7 +139,10 @@ func activityOverPayloads(r *Registry, what string, fn function[context.Context]
 		}
 		s := patient
 		s.Context = ctx
-		output, err := encodePayload(s, outputName, out)
+		var output history.Payload
+		if p := recovered(func() error { output, err = encodePayload(s, outputName, out); return nil }); p != nil {
+			err = &PayloadError{outputName, fmt.Errorf("encode %T: %w", out, p)} // a panic would repeat the function
+		}
 		return output, NonRetryable(err)
 	}
 }

@@ -76,3 +76,27 @@ func TestARetryRepeatsAnActivityWhoseResultWasLost(t *testing.T) {
 		})
 	}
 }
+
+type panickyRate struct{ cents *int }
+
+func (r panickyRate) MarshalJSON() ([]byte, error) { return fmt.Append(nil, *r.cents), nil }
+
+func TestNoResultThatCannotBeEncodedLeadsToAFallback(t *testing.T) {
+	for _, result := range []any{make(chan int), panickyRate{}} {
+		for _, options := range [][]reprise.ActivityOption{nil, {reprise.Retry(2, time.Second)}, {reprise.AtMostOnce()}, {reprise.Local()}} {
+			synctest.Test(t, func(t *testing.T) {
+				var calls atomic.Int32
+				r, rate, order := reprise.NewRegistry(), reprise.NewActivity[int, any]("rate", options...), reprise.NewOrchestrator[int, any]("order")
+				reprise.Bind(r, rate, func(context.Context, int) (any, error) { calls.Add(1); return result, nil })
+				reprise.Bind(r, order, func(o *reprise.Orchestration, n int) (any, error) { return rate.Call(o, n) })
+				c := mayPark(startInWorker)(t, r).Client()
+				run, err := client.Run(t.Context(), c, order, 1)
+				succeeds(t, err)
+				time.Sleep(time.Minute)
+				if in, err := run.Status(t.Context()); err != nil || len(in.Causes) != 1 || in.Causes[0].Code != "unencoded" || calls.Load() != 1 {
+					t.Errorf("after %d calls that return a %T, it waits for %v, %v", calls.Load(), result, in.Causes, err)
+				}
+			})
+		}
+	}
+}

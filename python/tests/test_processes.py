@@ -14,7 +14,7 @@ import urllib.request
 import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
-from typing import NoReturn
+from typing import Any, NoReturn
 
 import pytest
 
@@ -218,6 +218,34 @@ def test_an_operator_lets_a_parked_run_fail(node: str) -> None:
             with pytest.raises(reprise.Ended, match="a typo"):
                 client.result(run)
         assert refunded == [1]
+    finally:
+        worker.stop()
+        thread.join()
+
+
+@pytest.mark.parametrize("result", [float("nan"), object()])
+def test_an_activity_whose_result_cannot_be_encoded_waits_for_an_operator(node: str, result: object) -> None:
+    calls = []
+
+    @reprise.activity("rate", retry=reprise.Retry(2, "1ms"))
+    def rate() -> Any:
+        calls.append(1)
+        return result
+
+    @reprise.orchestrator("quote")
+    async def quote(o: Orchestration) -> Any:
+        return await rate.call(o)
+
+    worker = reprise.Worker([quote, rate], addresses=[node])
+    thread = threading.Thread(target=worker.run)
+    thread.start()
+    try:
+        worker.connected.wait()
+        with reprise.SyncClient(addresses=[node]) as client:
+            run = client.start(quote)
+            eventually(lambda: "the result is lost" in str(client.do("Why", {"instanceId": run.id})))
+            client.terminate(run)
+        assert calls == [1]
     finally:
         worker.stop()
         thread.join()

@@ -145,7 +145,7 @@ export class Attempt {
       // The work is done, so a result that does not fit is stored anyway. Its caller is parked until it can read it.
       this.#return(undefined, activity.output.schema && activity.output.trim(activity.output.stringify(output)));
     } catch (error) {
-      this.#return(unfitOrBug(error), undefined, "result");
+      this.#return({ message: unfitOrBug(error).message, unfit: true }, undefined, "result"); // a getter may have thrown, too
     }
   }
 

@@ -130,6 +130,26 @@ test("why names the line of a bug, and let-fail undoes the saga", async () => {
   assert.deepEqual(notes, ["done", "undone"]);
 });
 
+test("an activity whose result cannot be encoded waits for an operator", async () => {
+  const Rate = new Activity("rate", { input: z.number(), output: z.unknown(), retry: { attempts: 2, first: 1 } });
+  const Quote = new Orchestrator("quote", { input: z.number(), output: z.unknown() });
+  const results = [NaN, 1n, { get rate() { throw new RangeError("the session is closed"); } }];
+  const calls: number[] = [];
+  await using worker = new Worker({ addresses });
+  worker.bind(Rate, (_, i) => (calls.push(i), results[i]));
+  worker.bind(Quote, (o, i) => Rate.call(o, i).catch(() => "a fallback"));
+  await worker.start();
+  const command = async (...args: string[]) => (await promisify(execFile)(binary, [...args, "--address", node.address])).stdout;
+  for (const i of results.keys()) {
+    const run = await node.client.start(Quote, `quote${i}`, i);
+    let task: string | undefined;
+    while (!(task = /resolve quote\d (\d+)/.exec(await command("why", `quote${i}`))?.[1])) assert.equal(calls.length <= i + 1, true, "it was repeated");
+    await command("resolve", `quote${i}`, task, "--result", "1.5");
+    assert.equal(await run.result(), 1.5);
+  }
+  assert.deepEqual(calls, [0, 1, 2]);
+});
+
 test("the host's refusal is the reason", async () => {
   await using worker = new Worker({ addresses });
   worker.bind(new Activity("a", { timeout: "3 fortnights" }), () => undefined);
