@@ -1,6 +1,7 @@
 // Values on their way to and from JSON. A value reaches code whole, or not at all.
 import { isDeepStrictEqual, types } from "node:util";
 import { same, varies } from "./stability.ts";
+import { withBestMembers } from "./unions.ts";
 
 /** The part of [Standard Schema](https://standardschema.dev) that this package uses. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -142,11 +143,14 @@ export class Codec<S extends MaybeSchema> {
       if (!empty.issues) verdict = empty;
     }
     if (verdict.issues) throw this.#unfit(verdict.issues.slice(0, 3).map(describe).join("; "));
-    // Outside of an input, a dropped field counts only if its object has kept nothing.
-    const lost = droppedFields(raw, verdict.value, "", []).find(({ object, key, keptNothing }) =>
-      object[key] !== null && (keptNothing || this.#role === "input"));
-    if (!lost) return verdict.value;
-    const missing = this.#unknownFields(raw, verdict.value).find(({ path }) => path === lost.path)?.missing;
+    const { value } = verdict;
+    let unknown: Map<object, (Field & { missing: string | undefined })[]> | undefined;
+    const unknownIn = (object: object) => (unknown ??= Map.groupBy(this.#unknownFields(raw, value), (field) => field.object)).get(object) ?? [];
+    // Outside of an input, a dropped field counts only if no field of its object reaches the code, not even through a transform.
+    const lost = droppedFields(raw, value, "", []).find(({ object, key, kept }) => object[key] !== null && (this.#role === "input"
+      || kept === "nothing" || (kept === "others" && unknownIn(object).length === Object.keys(object).length)));
+    if (!lost) return value;
+    const missing = unknownIn(lost.object).find(({ key }) => key === lost.key)?.missing;
     const advice = missing === undefined ? "" : `, and the value lacks ${missing}; if that is its new name, keep the old one`;
     throw this.#unfit(`the schema lacks the field ${lost.path}${advice}`);
   }
@@ -217,7 +221,7 @@ export class Codec<S extends MaybeSchema> {
   }
 
   #validate(schema: Schema, raw: unknown): Verdict<unknown> {
-    const verdict = schema["~standard"].validate(raw);
+    const verdict = withBestMembers(schema, () => schema["~standard"].validate(raw));
     if (!("then" in verdict)) return verdict;
     verdict.then(undefined, () => undefined); // the error below replaces its outcome
     throw new TypeError(`the schema of ${this.#what} validates asynchronously, or has thrown; use one that returns at once`);
@@ -309,8 +313,8 @@ interface Field {
   object: Record<string, unknown>;
   key: string;
   path: string;
-  /** Validation has kept no field of the object. */
-  keptNothing: boolean;
+  /** What validation has made of the object: it has some of its fields, only others such as defaults, or none at all. */
+  kept: "some" | "others" | "nothing";
 }
 
 /** Adds the fields that validation has dropped to found, and returns that. */
@@ -319,10 +323,11 @@ function droppedFields(raw: unknown, kept: unknown, path: string, found: Field[]
   if (Array.isArray(raw) && Array.isArray(kept) && raw.length === kept.length) {
     raw.forEach((item, i) => droppedFields(item, kept[i], `${path}${i}.`, found));
   } else if (isPlain(raw) && isPlain(kept)) {
-    let keptNothing: boolean | undefined;
-    for (const key of Object.keys(raw)) {
+    const keys = Object.keys(raw);
+    const left = keys.some((key) => Object.hasOwn(kept, key)) ? "some" : isEmptyObject(kept) ? "nothing" : "others";
+    for (const key of keys) {
       if (Object.hasOwn(kept, key)) droppedFields(raw[key], kept[key], `${path}${key}.`, found);
-      else found.push({ object: raw, key, path: path + key, keptNothing: (keptNothing ??= isEmptyObject(kept)) });
+      else found.push({ object: raw, key, path: path + key, kept: left });
     }
   }
   return found;
