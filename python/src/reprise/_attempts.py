@@ -242,7 +242,7 @@ class Attempts:
         header: Header = {"op": "return", "to": a._to}
         try:
             if error is None:
-                frame = pack(header, activity._output.dump(result))
+                frame = pack(header, activity._output.dump(result, marks=True))
             else:
                 frame = pack(header | {"err": _failure(a, error)})
         except Exception as e:
