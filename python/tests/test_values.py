@@ -682,60 +682,14 @@ class Shipping(pydantic.BaseModel):
     express: bool = False
 
 
-class Edit(pydantic.BaseModel):
-    name: str | None = None
-    tax: float = pydantic.Field(default=10.5, serialization_alias="taxRate")
-    active: bool = True
-    tags: list[str] = pydantic.Field(default_factory=list)
-    key: UUID = pydantic.Field(default_factory=uuid4)
-    to: list[Shipping] = []
-
-
-def test_a_default_stays_unset_and_keeps_its_value() -> None:
-    edited = reprise.Event[Edit]("edited")
-
-    @reprise.activity("echo")
-    def echo(edit: Edit) -> Edit:
-        return edit
-
-    @reprise.activity("patch")
-    def patch(edits: list[Edit]) -> list[Any]:
-        return [[str(edit.key), edit.model_dump(exclude_unset=True)] for edit in edits]
-
-    @reprise.orchestrator("child")
-    async def child(o: reprise.Orchestration, edit: Edit) -> Edit:
-        return await echo.call(o, edit)
-
-    @reprise.orchestrator("edit")
-    async def main(o: reprise.Orchestration, edit: Edit) -> list[Any]:
-        edits = [await child.call(o, edit), await edited.wait(o), await edited.wait(o)]
-        return await patch.call(o, [*edits, *await o.all([echo.start(o, edit)])])
-
-    edit = Edit(active=True, to=[Shipping(city="Ulm")])
-    with Environment([echo, patch, child, main]) as env:
-        run = env.start(main, edit, id="e", send=(edited, edit))
-        env.raise_event(run, edited, edit)
-        assert env.result(run) == [[str(edit.key), {"active": True, "to": [{"city": "Ulm"}]}]] * 4
-        assert "tax" in env.execute(child, edit).model_fields_set  # a client gets plain JSON
-
-
-def test_only_code_sees_which_defaults_are_unset() -> None:
-    body = shape_of(Shipping).dump(Shipping(city="Ulm"), marks=True)
-    assert body == b'{"city":"Ulm","express":false,"reprise.unset:express":null}'
-    for other in Any, dict[str, Any]:
-        assert shape_of(other).load(body, INPUT) == {"city": "Ulm", "express": False}
-    for plain in shape_of(Shipping).dump(Shipping()), shape_of(Any).dump(Shipping(), marks=True):
-        assert plain == b'{"city":"","express":false}'
-
-
 def test_a_none_from_a_factory_is_stored() -> None:
     users = iter([None, "ada"])
 
     class Audit(pydantic.BaseModel):
         user: str | None = pydantic.Field(default_factory=lambda: next(users))
 
-    got = shape_of(Audit).load(shape_of(Audit).dump(Audit(), marks=True), INPUT)
-    assert (got.user, got.model_fields_set) == (None, set())
+    got = shape_of(Audit).load(shape_of(Audit).dump(Audit()), INPUT)
+    assert got.user is None
 
 
 def test_a_union_takes_the_member_that_names_the_most_fields() -> None:

@@ -242,7 +242,7 @@ class Attempts:
         header: Header = {"op": "return", "to": a._to}
         try:
             if error is None:
-                frame = pack(header, activity._output.dump(result, marks=True))
+                frame = pack(header, activity._output.dump(result))
             else:
                 frame = pack(header | {"err": _failure(a, error)})
         except Exception as e:

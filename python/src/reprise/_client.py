@@ -103,7 +103,7 @@ class Client(_Connected):
         check_names(options, StartOptions)
         params: dict[str, Any] = {"name": orchestrator.name, "version": orchestrator.version, **options}
         if send:
-            params |= {"event": send[0].name, "data": json.loads(send[0]._dump(send[1]) or "null")}
+            params |= {"event": send[0].name, "data": from_json(send[0]._dump(send[1]))}
         started = json.loads(await self._ask("start", params | {"handle": True}, orchestrator._dump(input)))
         return Handle(started["id"], orchestrator, started["run"])
 

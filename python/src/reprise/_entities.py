@@ -159,7 +159,7 @@ class Operation(Typed, Generic[State, In, Out]):
         return tell(sender, "signal", f"the signal {self.name}", self._dump(input), **fields)
 
     def _dump(self, input: In) -> bytes:
-        return dump(self._input, input, f"the input of {self.name}", marks=True)
+        return dump(self._input, input, f"the input of {self.name}")
 
     def _target(self, entity: EntityRef[State] | None) -> Header:
         if not isinstance(entity, EntityRef) or entity.entity.name != self.entity.name:

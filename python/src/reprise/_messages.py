@@ -91,7 +91,7 @@ class Event(Typed, Generic[T]):
         return tell(sender, "send", f"the sending of {self.name}", self._dump(data), name=self.name, instance=to)
 
     def _dump(self, data: T) -> bytes:
-        return dump(self._data, data, f"the data of {self.name}", marks=True)
+        return dump(self._data, data, f"the data of {self.name}")
 
     def _expect(self, o: Orchestration) -> Run:
         run = run_of(o)
@@ -104,7 +104,7 @@ class _Question(Typed, Generic[In, Out]):
         self._input, self._output = self._declare(name, "Input", "Output")
 
     def _dump(self, input: In) -> bytes:
-        return dump(self._input, input, f"the input of {self.name}", marks=True)
+        return dump(self._input, input, f"the input of {self.name}")
 
     def _set(self, o: Orchestration, op: str, function: Callable[..., Any]) -> None:
         must_be_plain(function, f"the handler of {self.name}")

@@ -11,7 +11,7 @@ from datetime import datetime
 from typing import Any, Literal, get_args, get_origin
 
 from ._fields import RESULT, Reading, Unfit, becomes, changes, check_attributes, subclass, undeclared, varies
-from ._shapes import DictShape, Shape, Unset, check_texts, each, finite, to_json, wrong
+from ._shapes import DictShape, Shape, check_texts, each, finite, to_json, wrong
 
 # The keys in a schema of Pydantic with which a value may not come back as it was written.
 _HOOKS: tuple[str, ...]
@@ -131,10 +131,11 @@ class ModelShape(Shape):
         if type(value) is not self.cls and _origin(type(value)) is not _origin(self.cls):
             raise subclass(value, self.cls, _names(value) - self.cls.model_fields.keys())
         try:
-            _check_survives(value.model_dump(warnings="error"))
+            has_none = _check_survives(value.model_dump(warnings="error"))
             data = value.model_dump(mode="json", by_alias=True, round_trip=True, warnings="error")
-            given = value.model_dump(mode="json", by_alias=True, round_trip=True, exclude_unset=True)
-            _note_unset(data, given, self._from_factories)
+            if has_none or self._has_code:
+                given = value.model_dump(mode="json", by_alias=True, round_trip=True, exclude_unset=True)
+                _leave_out_unset(data, given, self._from_factories)
         except ValueError as e:
             raise Unfit(str(e)) from None
         doubtful = self._has_code or self._has_unions or any(map(type.__subclasses__, self._nested))
@@ -184,11 +185,11 @@ def _renamed(hint: Any, data: Any) -> Any:
     if hint.__pydantic_root_model__:
         return _renamed(hint.model_fields["root"].annotation, data)
     if isinstance(data, dict):
-        data, unset = dict(data), {key for key in data if type(key) is Unset}
+        data = dict(data)
         for name, field in hint.model_fields.items():
             written, read = field.serialization_alias or name, _read_name(name, field)
             if written in data and read not in data:
-                data[Unset(read) if written in unset else read] = data.pop(written)
+                data[read] = data.pop(written)
             if read in data:
                 data[read] = _renamed(field.annotation, data[read])
     return data
@@ -199,19 +200,20 @@ def _read_name(name: str, field: Any) -> str:
     return next((choice for choice in choices if isinstance(choice, str)), name)
 
 
-def _note_unset(data: Any, given: Any, from_factories: Collection[str]) -> None:
-    """Makes the key of each field Unset that is not given. It deletes a None, which might else mean "erase"."""
+def _leave_out_unset(data: Any, given: Any, from_factories: Collection[str]) -> None:
+    """Deletes each None that nobody has set. So the reader can still tell it from a None that means "erase".
+
+    A None from a factory stays, because the reader's factory may make another value.
+    """
     if isinstance(data, dict) and isinstance(given, dict):
-        for key in list(data):
-            item = data.pop(key)  # each is added again, so the order stays
+        for key, item in list(data.items()):
             if key in given:
-                _note_unset(item, given[key], from_factories)
-                data[key] = item
-            elif item is not None or key in from_factories:
-                data[Unset(key)] = item
+                _leave_out_unset(item, given[key], from_factories)
+            elif item is None and key not in from_factories:
+                del data[key]
     elif isinstance(data, list) and isinstance(given, list):
         for item, other in zip(data, given, strict=False):
-            _note_unset(item, other, from_factories)
+            _leave_out_unset(item, other, from_factories)
 
 
 def _has_same_types(data: Any, written: Any) -> bool:
@@ -388,7 +390,7 @@ def _difference(
         if one == other or _is_same_moment(one, other):
             return None
         plain = sys.modules["pydantic_core"].to_jsonable_python(one, fallback=repr)
-        _note_unset(plain, other, ())
+        _leave_out_unset(plain, other, ())
         if plain != other:
             return "", one, other
         if stored:
@@ -405,10 +407,7 @@ def _difference(
 
 
 def _check_extra(value: Any, data: Any, how: Reading) -> None:
-    """Applies the rules for extra fields, which a model drops in silence unless it says what to do with them.
-
-    It also tells each model which of its fields are Unset.
-    """
+    """Applies the rules for extra fields, which a model drops in silence unless it says what to do with them."""
     pairs: Any = ()
     cls: Any = type(value)
     if is_model(cls) and cls.__pydantic_root_model__:
@@ -420,7 +419,6 @@ def _check_extra(value: Any, data: Any, how: Reading) -> None:
         if "extra" not in cls.model_config:
             extra = [k for k in data if k not in names and k not in cls.model_computed_fields]
             how.check(data, extra, [], [n for n in cls.model_fields if n not in value.model_fields_set], bool(names))
-        value.model_fields_set.difference_update(names.get(key) for key in data if type(key) is Unset)
         pairs = [(getattr(value, names[key]), item) for key, item in data.items() if key in names]
     elif isinstance(value, list | tuple) and isinstance(data, list):
         pairs = zip(value, data, strict=False)
@@ -431,18 +429,22 @@ def _check_extra(value: Any, data: Any, how: Reading) -> None:
             _check_extra(inner, item, how)
 
 
-def _check_survives(value: Any) -> None:
-    """Refuses what Pydantic would write as null, as stars, or under another key."""
+def _check_survives(value: Any) -> bool:
+    """Refuses what Pydantic would write as null, as stars, or under another key. Returns whether it may have a null."""
+    has_none = False
     if isinstance(value, float):
         finite(value)
     elif isinstance(value, dict):
         for key, item in value.items():
             if type(key) is str and not key.isascii():
                 check_texts(key)
-            if type(item) not in (str, int, bool, types.NoneType):
-                _check_survives(item)
+            if item is None or (type(item) not in (str, int, bool) and _check_survives(item)):
+                has_none = True
     elif isinstance(value, list | tuple):
         for item in value:
-            _check_survives(item)
+            has_none |= _check_survives(item)
     elif hasattr(value, "get_secret_value"):
         raise Unfit(f"a {type(value).__name__} would be stored as stars")
+    else:
+        return type(value) not in (str, int, bool)
+    return has_none

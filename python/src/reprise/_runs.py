@@ -91,7 +91,7 @@ class Runs:
             raise Refused(unfit(e)) from None
 
         def output(value: Any) -> bytes:
-            return dump(orchestrator._output, value, f"the result of {orchestrator.name}", marks="parent" in run.info)
+            return dump(orchestrator._output, value, f"the result of {orchestrator.name}")
 
         run.enter(Block(0), lambda: orchestrator(Orchestration(run), input), output)
 

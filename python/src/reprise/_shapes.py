@@ -32,38 +32,12 @@ class Blob(str):
         return {"type": "function-after", "function": {"type": "no-info", "function": cls}, "schema": handler(str)}
 
 
-class Unset(str):
-    """The key of a model's field that has its default only because nobody has set it.
-
-    The default is stored, because it may come from a factory, and other languages and releases do not know it.
-    On its way to code, the field gets a mark beside it. That is null, so every other reader may drop it.
-    """
-
-    __slots__ = ()
-
-
-_MARK = "reprise.unset:"
-
-
-def _with_marks(data: Any) -> Any:
-    if type(data) is dict:
-        marks = {_MARK + key: None for key in data if type(key) is Unset}
-        return {key: _with_marks(item) for key, item in data.items()} | marks
-    return list(map(_with_marks, data)) if type(data) is list else data
-
-
-def _without_marks(data: dict[str, Any]) -> dict[str, Any]:
-    marks = {mark for key in data if data.get(mark := _MARK + key, False) is None}
-    return {Unset(key) if _MARK + key in marks else key: item for key, item in data.items() if key not in marks}
-
-
 def _refuse_constant(name: str) -> NoReturn:
     raise Unfit(f"{name} is not a number of JSON")
 
 
 _encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 _decode = json.JSONDecoder(parse_constant=_refuse_constant).decode
-_decode_marked = json.JSONDecoder(parse_constant=_refuse_constant, object_hook=_without_marks).decode
 
 
 def to_json(data: Any) -> bytes:
@@ -87,8 +61,7 @@ def check_texts(data: Any) -> None:
 
 def from_json(body: bytes) -> Any:
     try:
-        text = body.decode()
-        return (_decode_marked if _MARK in text else _decode)(text) if text else None
+        return _decode(body.decode()) if body else None
     except (ValueError, RecursionError) as e:
         raise Unfit(f"it is not JSON: {e}") from None
 
@@ -138,11 +111,9 @@ class Shape:
         except RecursionError:
             raise Unfit("it is nested too deeply") from None
 
-    def dump(self, value: Any, marks: bool = False) -> bytes:
-        """Returns JSON. With `marks`, it says which fields are Unset; a client or a person has no use for that."""
+    def dump(self, value: Any) -> bytes:
         try:
-            data = self.write(value)
-            return to_json(_with_marks(data) if marks else data)
+            return to_json(self.write(value))
         except RecursionError:
             raise Unfit("it contains itself, or is nested too deeply") from None
 
@@ -160,7 +131,7 @@ class _Nothing(Shape):
     def zero(self) -> None:
         return None
 
-    def dump(self, value: Any, marks: bool = False) -> bytes:
+    def dump(self, value: Any) -> bytes:
         self.write(value)
         return b""
 
@@ -445,7 +416,7 @@ class DictShape(Shape):
     def read(self, data: Any, how: Reading) -> Any:
         def read_key(key: str) -> Any:
             number = self.numbered and key.isascii() and key.removeprefix("-").isdigit()
-            return self.key.read(int(key) if number else str(key), how)
+            return self.key.read(int(key) if number else key, how)
 
         return {} if data is None else self.convert(data, read_key, lambda item: self.item.read(item, how))
 

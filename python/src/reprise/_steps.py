@@ -1,7 +1,6 @@
 """Activities, orchestrators and schedules."""
 
 import copy
-import json
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import (
@@ -26,6 +25,7 @@ from ._loop import ContinueAsNew, refuse_in_orchestrator
 from ._options import ActivityOptions, ChildOptions, Duration, Limits, Place, Queue, check_names, wire
 from ._orchestration import Orchestration
 from ._run import Run
+from ._shapes import from_json
 from ._typed import NO_INPUT, Typed, dump, is_async, signature, typed, with_input
 from ._values import shape_of
 
@@ -88,7 +88,7 @@ class Step(Typed, Generic[In, Out]):
         raise NotImplementedError
 
     def _dump(self, input: In) -> bytes:
-        return dump(self._input, input, f"the input of {self.name}", marks=True)
+        return dump(self._input, input, f"the input of {self.name}")
 
     def _start(self, run: Run, input: In, options: Mapping[str, Any], **fields: Any) -> Future[Out]:
         target = self._target(options)
@@ -208,7 +208,7 @@ class Orchestrator(Step[In, Out]):
         """Starts a run that may outlive the sender, and gives its ID. It gets `send`, also if it exists already."""
         fields = {"target": self._target(options)}
         if send:
-            fields |= {"name": send[0].name, "data": json.loads(send[0]._dump(send[1]) or "null")}
+            fields |= {"name": send[0].name, "data": from_json(send[0]._dump(send[1]))}
         return tell(sender, "detach", f"the start of {self.name}", self._dump(input), str, **fields)
 
     def continue_as_new(self, o: Orchestration, input: In = NO_INPUT, /) -> NoReturn:
@@ -335,4 +335,4 @@ class Schedule:
             raise TypeError(f"the schedule {name} needs an orchestrator, or an operation and its entity")
         self._binding["target"] = target._target({}) if isinstance(target, Orchestrator) else target._target(entity)
         if (input is not None or input_template is None) and (body := target._dump(input)):
-            self._binding["input"] = json.loads(body)
+            self._binding["input"] = from_json(body)

@@ -84,8 +84,8 @@ def must_be_plain(function: Callable[..., Any], what: str) -> None:
         raise TypeError(f"{what} cannot wait, so it must not be async")
 
 
-def dump(shape: Shape, value: Any, what: str, marks: bool = False) -> bytes:
+def dump(shape: Shape, value: Any, what: str) -> bytes:
     try:
-        return shape.dump(value, marks)
+        return shape.dump(value)
     except Unfit as e:
         raise Unfit(f"{what} does not fit its type: {e}") from None

@@ -51,7 +51,7 @@ class _Anything(Shape):
             raise Unfit(str(e)) from None
         if self._untyped:
             check_plain(value)
-        return as_stored(data) if isinstance(data, dict | list) else data  # no key stays Unset
+        return data
 
     def zero(self) -> None:
         return None
