@@ -93,6 +93,9 @@ type BatchRetry struct {
 	Time time.Time          `json:"time"`
 	// Batches are those in which something runs again. There are none if nothing had failed.
 	Batches []RetriedBatch `json:"batches,omitempty"`
+	// RetryNext are nested batches, of children or of items, whose failed items were not retried; at most 20. Retry each by
+	// this ID, and then the run again.
+	RetryNext []history.InstanceID `json:"retryNext,omitempty"`
 	// Sentences say the same for people.
 	Sentences []string `json:"sentences,omitempty"`
 }
@@ -112,8 +115,11 @@ type RetriedBatch struct {
 // RetriedBatches is the answer of [WaitForBatchRetry].
 type RetriedBatches struct {
 	Batches []history.BatchStatus `json:"batches"`
-	// Repaired is set if no batch of the run has a failed item or one that is being retried, and none has failed or is held up.
+	// Repaired is set if no batch of the run or below it has a failed item or one that is being retried, and none has
+	// failed or is held up.
 	Repaired bool `json:"repaired"`
+	// RetryNext are nested batches that need a retry of their own now; at most 20.
+	RetryNext []history.InstanceID `json:"retryNext,omitempty"`
 	// HeldUp says for people what keeps items from their try, such as a missing worker.
 	HeldUp []string `json:"heldUp,omitempty"`
 }

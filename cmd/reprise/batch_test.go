@@ -30,6 +30,12 @@ func TestBatchFromTheCommandAndHTTP(t *testing.T) {
 	reprise.Bind(r, reprise.NewOrchestrator[int, reprise.BatchReport]("import"), func(o *reprise.Orchestration, tolerate int) (reprise.BatchReport, error) {
 		return reprise.Batch(o, list, index, 3, reprise.Tolerate(tolerate))
 	})
+	reprise.Bind(r, reprise.NewOrchestrator[int, reprise.BatchReport]("both"), func(o *reprise.Orchestration, tolerate int) (reprise.BatchReport, error) {
+		if report, err := reprise.NewOrchestrator[int, reprise.BatchReport]("import").Call(o, tolerate); err != nil {
+			return report, err
+		}
+		return reprise.Batch(o, list, index, 3, reprise.Tolerate(tolerate))
+	})
 	n := startCommandNode(t, r, 0)
 	n.run("start import --id strict --input 0 --wait", cli.ExitEnded, "1 failed")
 	n.run("start import --id lenient --input 1 --wait", cli.ExitOK, `"failed":1`)
@@ -72,7 +78,9 @@ func TestBatchFromTheCommandAndHTTP(t *testing.T) {
 		t.Errorf("the status is %s, %v", text, err)
 	}
 
+	n.run("start both --id both --input 1 --wait", cli.ExitOK, `"failed":1`)
 	repaired.Store(true)
+	n.run("batch retry both", cli.ExitEnded, "a nested batch still has failed items; run reprise batch retry ")
 	n.run("batch retry strict", cli.ExitOK, "index (completed): 3 of 3 done")
 	n.run("wait strict", cli.ExitOK, `"done":3`)
 	n.run("batch retry lenient", cli.ExitOK, "index (completed): 3 of 3 done")

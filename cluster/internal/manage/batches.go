@@ -50,13 +50,13 @@ func (m *Rooms) bindBatches(h api.Handlers) {
 		return forCaller(ctx, c, history.Rewind)(retrier.Preview(ctx, in, p.Undone))
 	})
 	api.Bind(h, api.WaitForBatchRetry, func(ctx context.Context, c api.Call, p api.BatchRetry) (api.RetriedBatches, error) {
-		return reader.Wait(ctx, c.Hub, p)
+		return retrier.Wait(ctx, c.Hub, p)
 	})
 }
 
 func (rs *Runs) batches() batchops.Reader {
 	ts := rs.trees
-	return batchops.Reader{Trees: batchops.Trees{Status: ts.Status, History: ts.History, List: ts.List, Batches: ts.Batches}, Clock: time.Now}
+	return batchops.Reader{Trees: batchops.Trees{Status: ts.Status, History: ts.History, List: ts.List, Batches: ts.Batches, NestedBatches: ts.NestedBatches}, Clock: time.Now}
 }
 
 // Batches returns the progress of the batches of a run.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -23,6 +24,8 @@ type Trees struct {
 	History func(context.Context, api.HistoryRequest) (api.HistoryPage, error)
 	List    func(ctx context.Context, hub history.TaskHub, filter history.Filter, cursor string) (family.Page, error)
 	Batches func(context.Context, api.Instance) ([]*api.Instance, error)
+
+	NestedBatches func(context.Context, api.Instance) iter.Seq2[*api.Instance, error]
 }
 
 // Reader reads batches. It is safe for concurrent use.

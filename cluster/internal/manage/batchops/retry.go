@@ -48,6 +48,7 @@ type step struct {
 type plan struct {
 	steps   []step
 	notes   []string // about batches that it leaves alone
+	nested  nested
 	refusal string
 }
 
@@ -87,7 +88,7 @@ func (r Retrier) Retry(ctx context.Context, in api.Instance, undone history.Undo
 		}
 		done.Batches = append(done.Batches, api.RetriedBatch{ID: s.ID, Execution: s.Execution, Rewound: s.rewind.ID, Failed: s.Failed, Woken: int64(len(s.wake))})
 	}
-	done.Sentences = p.sentences(undone)
+	done.Sentences, done.RetryNext = p.sentences(undone), p.nested.ids
 	return done, nil
 }
 
@@ -133,9 +134,7 @@ func (r Retrier) plan(ctx context.Context, in api.Instance, undone history.Undon
 	if err != nil {
 		return p, err
 	}
-	if len(found) == 0 {
-		return p, noBatch(in.Ref.ID)
-	}
+	hasBatch := len(found) > 0
 	all, err := r.readAll(ctx, slices.DeleteFunc(found, isCompleted))
 	if err != nil {
 		return p, err
@@ -178,6 +177,12 @@ func (r Retrier) plan(ctx context.Context, in api.Instance, undone history.Undon
 			p.steps = append(p.steps, s)
 		}
 	}
+	if p.nested, err = r.nestedBelow(ctx, in, p.steps); err != nil {
+		return p, err
+	}
+	if p.notes = append(p.notes, p.nested.sentences()...); !hasBatch && len(p.notes) == 0 {
+		return p, noBatch(in.Ref.ID)
+	}
 	if len(p.steps) == 0 && len(p.notes) > 0 {
 		p.refusal = strings.Join(p.notes, " ")
 	}
@@ -190,8 +195,8 @@ func (r Retrier) stepFor(ctx context.Context, b batch) (s step, err error) {
 	switch {
 	case err != nil:
 		return s, err
-	case top != b.run.Ref || b.Status == history.Failed:
-		s.rewind, s.Failed = top, s.Failed+s.SetAside
+	case top.Ref != b.run.Ref || b.Status == history.Failed:
+		s.rewind, s.Failed = top.Ref, s.Failed+s.SetAside
 		return s, nil
 	case b.Status.Ended():
 		return s, nil
@@ -230,22 +235,22 @@ func (r Reader) hasFailedPart(ctx context.Context, batch api.InstanceRef, before
 }
 
 // failedAbove returns the highest run that has failed because of a batch, or else the batch.
-func (r Retrier) failedAbove(ctx context.Context, in api.Instance) (api.InstanceRef, error) {
+func (r Retrier) failedAbove(ctx context.Context, in api.Instance) (api.Instance, error) {
 	for range history.MaxDepth {
 		if in.Parent == nil || in.Parent.Instance.IsEntity() || builtin.IsPart(in.Parent.Name) {
 			break
 		}
 		parent, err := r.settledParent(ctx, in)
 		if err != nil || parent.Status != history.Failed {
-			return in.Ref, family.UnlessGone(err)
+			return in, family.UnlessGone(err)
 		}
 		f, err := r.Forecast(ctx, api.ForecastRequest{Instance: parent.Ref, Action: history.Rewind, Guard: &history.Guard{}})
 		if err != nil || !failedFor(f.Rewind, in.Ref.ID) {
-			return in.Ref, family.UnlessGone(err)
+			return in, family.UnlessGone(err)
 		}
 		in = parent
 	}
-	return in.Ref, nil
+	return in, nil
 }
 
 // settleTime is how long a retry waits for a parent to react to the failure of its child.

@@ -19,7 +19,7 @@ const (
 )
 
 // Wait returns when each item of a retry has had another try, or when a batch cannot go on without a person.
-func (r Reader) Wait(ctx context.Context, hub history.TaskHub, retry api.BatchRetry) (api.RetriedBatches, error) {
+func (r Retrier) Wait(ctx context.Context, hub history.TaskHub, retry api.BatchRetry) (api.RetriedBatches, error) {
 	out := api.RetriedBatches{Batches: []history.BatchStatus{}, Repaired: true}
 	if retry.ID == "" || retry.Time.IsZero() {
 		return api.RetriedBatches{}, fmt.Errorf("%w: the request lacks the instanceId or the time of a retry; send the whole answer of RetryBatch", api.ErrInvalid)
@@ -43,7 +43,16 @@ func (r Reader) Wait(ctx context.Context, hub history.TaskHub, retry api.BatchRe
 			out.Repaired = !failed
 		}
 	}
-	left, err := r.leftOut(ctx, hub, retry)
+	in, err := r.Trees.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: hub, ID: retry.ID}})
+	if err != nil {
+		return out, err
+	}
+	below, err := r.nestedBelow(ctx, in, nil)
+	if err != nil {
+		return out, err
+	}
+	out.RetryNext, out.Repaired = below.ids, out.Repaired && len(below.ids) == 0 && !below.more
+	left, err := r.leftOut(ctx, in, retry)
 	for _, b := range left {
 		if b.Failed+b.SetAside > 0 || b.Status == history.Failed {
 			out.Batches, out.Repaired = append(out.Batches, b.BatchStatus), false
@@ -53,11 +62,7 @@ func (r Reader) Wait(ctx context.Context, hub history.TaskHub, retry api.BatchRe
 }
 
 // leftOut returns the batches from before a retry that it has not touched, unless they have completed.
-func (r Reader) leftOut(ctx context.Context, hub history.TaskHub, retry api.BatchRetry) ([]batch, error) {
-	in, err := r.Trees.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: hub, ID: retry.ID}})
-	if err != nil {
-		return nil, err
-	}
+func (r Reader) leftOut(ctx context.Context, in api.Instance, retry api.BatchRetry) ([]batch, error) {
 	found, err := r.find(ctx, in)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/reprise-run/reprise/api"
@@ -40,6 +41,67 @@ func (ts *Trees) Batches(ctx context.Context, in api.Instance) (all []*api.Insta
 		own[c.id] = true
 	}
 	return slices.DeleteFunc(all, func(b *api.Instance) bool { return !own[b.Ref.ID] }), err
+}
+
+// NestedBatches yields the batches below a run that have not completed, except those that it has started itself. They are
+// few, and its items may be millions, so it goes up from those of the task hub.
+func (ts *Trees) NestedBatches(ctx context.Context, root api.Instance) iter.Seq2[*api.Instance, error] {
+	filter := history.Filter{
+		Name: builtin.AllBatches, Created: history.Period{From: root.Created.Add(-childClockLag)},
+		Status: []history.Status{history.Running, history.Suspended, history.Failed, history.Canceled, history.Terminated},
+	}
+	return func(yield func(*api.Instance, error) bool) {
+		run, err := ts.lineageOf(ctx, root)
+		known := make(map[history.InstanceID]bool)
+		for cursor, more := "", true; more && err == nil; more = cursor != "" {
+			var page Page
+			page, err = ts.List(ctx, root.Ref.Hub, filter, cursor)
+			for i := 0; i < len(page.Instances) && err == nil; i++ {
+				b, below := page.Instances[i], false
+				if b.Parent == nil || b.Parent.Instance == root.Ref.ID || b.Ref == root.Ref {
+					continue
+				}
+				if root.Parent == nil && len(b.Ancestors) > 0 && b.Ancestors[0] != root.Ref.ID { // its tree has another top
+					continue
+				}
+				if below, err = ts.isBelow(ctx, b, run, known); below && !yield(b, nil) {
+					return
+				}
+			}
+			cursor = page.Cursor
+		}
+		if err != nil {
+			yield(nil, fmt.Errorf("search for the batches below %q: %w", root.Ref.ID, err))
+		}
+	}
+}
+
+// isBelow reports whether an instance is a descendant of a run. known has the answers for others.
+func (ts *Trees) isBelow(ctx context.Context, in *api.Instance, run lineage, known map[history.InstanceID]bool) (bool, error) {
+	switch {
+	case in.Parent == nil || in.Parent.Instance.IsEntity():
+		return false, nil
+	case in.Parent.Instance == run.ref.ID:
+		return len(run.own([]child{childOf(in)})) > 0, nil
+	}
+	for _, id := range slices.Backward(append(slices.Clone(in.Ancestors), in.Parent.Instance)) { // retention leaves gaps
+		if id == run.ref.ID {
+			return !in.Created.Before(run.created), nil
+		}
+		if below, ok := known[id]; ok {
+			return below, nil
+		}
+		above, err := ts.Status(ctx, api.StatusRequest{Instance: api.InstanceRef{Hub: run.ref.Hub, ID: id}})
+		if err == nil {
+			known[id] = false // IDs that are used again can form a circle
+			known[id], err = ts.isBelow(ctx, &above, run, known)
+			return known[id], err
+		}
+		if UnlessGone(err) != nil {
+			return false, err
+		}
+	}
+	return false, nil
 }
 
 // IsBatch reports whether a run waits for a batch.

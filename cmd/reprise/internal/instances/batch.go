@@ -89,7 +89,7 @@ the failures, only the batch runs again. In a batch that still runs, the items t
 retried also get their next attempt at once.
 
 The command waits until each of these items has had another try, and prints the counts.
-The exit code is 1 if some still fail.`,
+The exit code is 1 if some still fail, or if it names a nested batch to retry next.`,
 		Example: "  reprise batch retry import-7 --dry-run\n  reprise batch retry import-7",
 		Args:    cli.OneID,
 	}
@@ -132,16 +132,20 @@ func showRetry(ctx context.Context, p *cli.Program, c *client.Client, retry api.
 		}
 	}
 	var failure error
+	next := retry.RetryNext
 	if wait && len(retry.Batches) > 0 {
 		after, err := c.WaitForBatchRetry(ctx, retry)
 		if err != nil {
 			return fmt.Errorf("the retry has begun, but its outcome is not known: %w", err)
 		}
-		if out.Outcome = &after; len(after.HeldUp) > 0 {
+		if out.Outcome, next = &after, after.RetryNext; len(after.HeldUp) > 0 {
 			failure = fmt.Errorf("the retry has begun, but is held up: %s; see %s", strings.Join(after.HeldUp, "; "), p.Hint(c, "why", string(retry.ID)))
-		} else if !after.Repaired {
+		} else if !after.Repaired && len(next) == 0 {
 			failure = fmt.Errorf("not all items have succeeded; see %s", p.Hint(c, "why", string(retry.ID)))
 		}
+	}
+	for _, id := range next {
+		failure = errors.Join(failure, fmt.Errorf("a nested batch still has failed items; run %s", p.Hint(c, "batch retry", string(id))))
 	}
 	if asJSON {
 		return errors.Join(p.PrintJSON(out), failure)
