@@ -125,9 +125,9 @@ type ReadBlobRequest struct {
 // NameBlobsRequest tells it that rows have got the names of some blobs.
 type NameBlobsRequest struct {
 	Partition uint32
-	Hub       history.TaskHub
+	Hub       history.TaskHub // of the caller's request; empty if the collector reports marks
 	Blobs     []history.BlobID
-	// OnlyUploads leaves out the blobs of activities, and those whose names were stored before.
+	// OnlyUploads leaves out the marks for blobs of activities, and for those whose names were stored before.
 	OnlyUploads bool
 }
 

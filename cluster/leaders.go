@@ -36,7 +36,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Meter: n.feed.Meter(n.metrics.Meter(partition)),
 		Space: func() leader.Space { return n.space.Of(log.Group()) }, Scratch: log.Scratch,
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,
-		Values: n.host.Values(), Stage: log.Stage, BlobsStored: n.router.NoteUploadsLater, MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
+		Values: n.host.Values(), Stage: log.Stage, MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
 		Secret: n.layouts.Secret, Paused: n.layouts.Paused, Freeze: n.layouts.Freeze,
 		FormatLevel: n.layouts.FormatLevel, HubMeter: n.metrics.Hubs, LastResults: n.rooms.Flow.ScheduledRuns().LastResults, Background: &n.share,
 	}

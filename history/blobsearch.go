@@ -53,7 +53,7 @@ type BlobPlace struct{ From, To int }
 // BlobsIn yields the blobs that any bytes name, plainly or in base64. The order is not that of their places.
 func BlobsIn(data []byte) iter.Seq2[BlobPlace, BlobID] {
 	return func(yield func(BlobPlace, BlobID) bool) {
-		if !mayNameBlobs(data) {
+		if !MayNameBlobs(data) {
 			return
 		}
 		for i := range blobForms {
@@ -89,8 +89,9 @@ var blobRuns, blobRunHashes = func() (runs []uint32, hashes *[1 << 12]bool) {
 
 func hashOfRun(run uint32) uint32 { return run * 0x9e3779b1 >> 20 }
 
-// mayNameBlobs is many times faster than a search. Each result of an activity passes it, and few name a blob.
-func mayNameBlobs(data []byte) bool {
+// MayNameBlobs is false only if [BlobsIn] yields nothing. It is many times faster than a search, because each entry of a
+// log passes it.
+func MayNameBlobs(data []byte) bool {
 	for at := 0; at+4 <= len(data); at += blobRunStep {
 		if run := binary.LittleEndian.Uint32(data[at:]); blobRunHashes[hashOfRun(run)] && slices.Contains(blobRuns, run) {
 			return true

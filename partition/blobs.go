@@ -50,9 +50,9 @@ type Blob struct {
 	// Done is set when the last piece is stored, and so all others. Size is then that of the content.
 	Done bool
 	Size int64
-	// Used is when a piece was last written, or a caller has last carried the name to a row. It rises with each.
+	// Used is when a piece was last written, or a row was last reported to have got the name. It rises with each.
 	Used time.Time
-	// Carried is set once a caller has done that.
+	// Carried is set once a request has stored the name, or anything has stored that of a client's blob.
 	Carried bool
 	// Writer is the token of the attempt that has written the blob, or has got it as progress; empty for a client.
 	Writer string
@@ -191,17 +191,11 @@ func ReadBlobPiece(r Reader, a BlobAddress, number int) (p history.BlobPiece, er
 // isUpload reports whether a client has written the blob, and no row is known to have had its name.
 func (b *Blob) isUpload() bool { return b.Done && !b.Carried && b.Writer == "" }
 
-// IsUpload reports whether a blob waits for its client to store the name.
-func IsUpload(r Reader, a BlobAddress) (bool, error) {
-	b, err := readBlob(r, a)
-	return b.isUpload(), err
-}
-
-// NoteBlobCarried records that a caller has carried the name of a blob to a row, if the blob exists.
-func NoteBlobCarried(s Store, a BlobAddress, now time.Time) error {
+// NoteBlobNamed records that a row has got the name of a blob, if the blob exists. byCaller is set if a request had it.
+func NoteBlobNamed(s Store, a BlobAddress, byCaller bool, now time.Time) error {
 	b, err := readBlob(s, a)
 	if err == nil && b.Done {
-		b.Carried = true
+		b.Carried = b.Carried || byCaller || b.isUpload()
 		b.use(s, a, now)
 	}
 	return err

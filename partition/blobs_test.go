@@ -95,7 +95,7 @@ func TestBlobsAreKeptForTheirClients(t *testing.T) {
 	if got := searchRows(t, s); !slices.Equal(got, []history.BlobID{inner}) {
 		t.Errorf("the rows of the blob name %v", got)
 	}
-	if err := NoteBlobCarried(s, someBlob, blobTime); err != nil {
+	if err := NoteBlobNamed(s, someBlob, false, blobTime); err != nil {
 		t.Fatal(err)
 	}
 	if gone, err := DeleteLooseBlob(s, 1, listed); gone || err != nil {
@@ -128,12 +128,67 @@ func TestBlobsAreKeptUntilAFailureIsCounted(t *testing.T) {
 	wantLoose("after its failure", 1)
 }
 
-func TestTheSearchFindsBlobsInEveryFormOfARow(t *testing.T) {
+// entryStore also searches its writes as those of an entry.
+type entryStore struct {
+	*rows.Draft
+	named EntryBlobs
+}
+
+func (s *entryStore) Set(key, value []byte)        { s.Draft.Set(key, value); s.named.Add(key, value, true) }
+func (s *entryStore) WriteAhead(key, value []byte) { s.Set(key, value) }
+func (s *entryStore) Delete(key []byte)            { s.Draft.Delete(key); s.named.Add(key, nil, false) }
+
+// marks returns those that the entry gets after cut 3.
+func (s *entryStore) marks(t *testing.T) []BlobMark {
+	t.Helper()
+	s.named.Mark(1, 3, s.Draft.Set)
+	all, err := ListBlobMarks(s, 1, BlobMark{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+// Otherwise the collector would keep a blob alive by its own writes.
+func TestOnlyANameGetsAMark(t *testing.T) {
+	s := &entryStore{rows.NewDraft(noRows{}), EntryBlobs{}}
+	putPiece(t, s, history.BlobPiece{Data: []byte(someBlob.ID), Last: true})
+	DeleteBlobMark(s, 1, BlobMark{2, someBlob.ID})
+	s.Delete(rows.Key(NewAddress(1, "orders", history.InstanceID(someBlob.ID)), TableInstances, 0))
+	if got := s.marks(t); len(got) > 0 {
+		t.Errorf("marked %v", got)
+	}
+}
+
+func TestMarksFindTheirBlobsInAllTaskHubs(t *testing.T) {
+	id := func(n byte) history.BlobID { return history.NewBlobID(7, [14]byte{n}) }
+	s, ids := rows.NewDraft(noRows{}), []history.BlobID{id(6), id(2), id(3), id(2), id(0)}
+	var want []BlobAddress
+	for i, numbers := range [][]byte{{1, 2, 3, 7, 8}, {4}, {2, 5, 6}} {
+		for _, n := range numbers {
+			a := BlobAddress{1, history.TaskHub(fmt.Sprint("hub", i)), id(n)}
+			if refusal, err := WriteBlobPiece(s, a, history.BlobPiece{Data: []byte{1}, Names: []byte(id(9)), Last: true}, blobTime); refusal != nil || err != nil {
+				t.Fatal(refusal, err)
+			}
+			if slices.Contains(ids, a.ID) {
+				want = append(want, a)
+			}
+		}
+	}
+	if got, err := FindBlobs(s, 1, ids, false); !slices.Equal(got, want) || err != nil {
+		t.Errorf("found %v, %v; want %v", got, err, want)
+	}
+}
+
+func TestBlobsAreFoundAndMarkedInEveryFormOfARow(t *testing.T) {
 	key := func() []byte { return historyKey(NewAddress(1, "orders", "a"), "e", 0) }
 	want := func(what string, write func(Store)) {
 		t.Helper()
-		s := rows.NewDraft(noRows{})
+		s := &entryStore{rows.NewDraft(noRows{}), EntryBlobs{}}
 		write(s)
+		if got := s.marks(t); !slices.Equal(got, []BlobMark{{3, someBlob.ID}}) {
+			t.Errorf("%s: marked %v", what, got)
+		}
 		if got := searchRows(t, s); !slices.Equal(got, []history.BlobID{someBlob.ID}) {
 			t.Errorf("%s: found %v", what, got)
 		}
@@ -154,15 +209,16 @@ func TestTheSearchFindsBlobsInEveryFormOfARow(t *testing.T) {
 }
 
 // TestGoldenBlobs fixes the stored form of a blob that an attempt has written, that a request has named, and that names
-// another one.
+// another one, with the mark of that.
 func TestGoldenBlobs(t *testing.T) {
 	s := newMapStore()
 	writer := history.AttemptToken{Hub: someBlob.Hub, Instance: "a", Execution: "ff", TaskID: 2, Fence: history.Fence{Epoch: 3, N: 4}}.String()
 	putPiece(t, s, history.BlobPiece{Token: writer, Names: []byte(history.NewBlobID(8, [14]byte{8}))})
 	putPiece(t, s, history.BlobPiece{Token: writer, Number: 1, Last: true})
-	if err := NoteBlobCarried(s, someBlob, blobTime.Add(time.Second)); err != nil {
+	if err := NoteBlobNamed(s, someBlob, true, blobTime.Add(time.Second)); err != nil {
 		t.Fatal(err)
 	}
+	s.Set(BlobMark{1 << 16, history.NewBlobID(8, [14]byte{8})}.key(1), rows.EmptyValue)
 	datadriven.RunTest(t, "testdata/blobs.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(s.rows)) {
 			text += fmt.Sprintf("%x\n%x\n%s\n", key, s.rows[key], Describe([]byte(key), s.rows[key]))

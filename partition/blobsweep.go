@@ -10,7 +10,7 @@ import (
 
 // A blob is deleted when no row of any partition has its ID. Before a row has it, only its writer knows it, so it is
 // kept for that one. The collector lists the other blobs, searches the state of all partitions at a later cut, and
-// deletes those that it has not found and that nobody has used since the list.
+// deletes those that it has not found and whose names no row has got since the list; see blobmarks.go.
 
 const (
 	// blobUploadTime is how long the blob of a client is kept until a row has the name.
@@ -32,8 +32,6 @@ type LooseBlob struct {
 // LooseBlobs is a page of the loose blobs of a partition.
 type LooseBlobs struct {
 	Blobs []LooseBlob
-	// Uploads are kept for their clients, but only until a search finds their names.
-	Uploads []LooseBlob
 	// Next is where the next page begins; nil: there is none.
 	Next []byte
 }
@@ -58,17 +56,13 @@ func ListLooseBlobs(r Reader, partition uint32, from []byte, now time.Time, eage
 		return page, err
 	}
 	for i, b := range records {
-		listed := LooseBlob{found[i].Hub, found[i].ID, rows.Nanos(b.Used), b.End, b.NamesOthers}
 		if lease := b.lease(eager); lease > 0 && now.Sub(b.Used) < lease {
-			if b.isUpload() {
-				page.Uploads = append(page.Uploads, listed)
-			}
 			continue
 		}
 		if open, err := b.writerIsOpen(r, partition); err != nil {
 			return page, fmt.Errorf("find the writer of the blob %s: %w", found[i].ID, err)
 		} else if !open {
-			page.Blobs = append(page.Blobs, listed)
+			page.Blobs = append(page.Blobs, LooseBlob{found[i].Hub, found[i].ID, rows.Nanos(b.Used), b.End, b.NamesOthers})
 		}
 	}
 	return page, nil

@@ -53,7 +53,7 @@ func dealingOf(t Table) dealing {
 
 	case TableMeta:
 		return dealing{deal: (*Dealer).copyToHeirs, gather: joinWith(joinMeta)}
-	case rows.TableDeclaredQueues:
+	case rows.TableDeclaredQueues, rows.TableBlobMarks:
 		return dealing{deal: (*Dealer).copyToHeirs, gather: joinWith(keepFirst)}
 	case TableAnswers:
 		return dealing{slot: slotOfRequest, deal: (*Dealer).dealAnswer, gather: joinWith(keepFirst)}

@@ -66,6 +66,8 @@ func describe(key, value []byte) (string, error) {
 		return describeGeneration(key, value)
 	case rows.TableBlobs, rows.TableBlobPieces:
 		return describeBlobRow(key, value)
+	case rows.TableBlobMarks:
+		return describeBlobMark(key)
 	case rows.TableDropped:
 		return describeDropped(key, value)
 	case TableFailedSignals:

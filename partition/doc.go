@@ -42,6 +42,7 @@
 //	generations  the last generation of each purged ID that somebody chose, by a keyed hash; the mark of retention
 //	blobs       the record of each blob, by task hub; the IDs of other blobs in its content
 //	blob-pieces  their content
+//	blob-marks  the blobs whose names were stored, until the collector has seen that
 //	unfinished  long rows whose first piece is not written yet; what forks and rewinds write ahead of their record
 //	outbox      messages to other instances, by lane and number
 //	lanes       how far the lanes to and from other partitions are

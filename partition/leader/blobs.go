@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
@@ -97,45 +99,63 @@ func (b Blobs) Read(ctx context.Context, req api.ReadBlobRequest) (p history.Blo
 // Name records that rows have got the names of some blobs, and returns when that is committed.
 func (b Blobs) Name(ctx context.Context, req api.NameBlobsRequest) error {
 	rd := &b.Of.loop.readers
-	var wanted []partition.BlobAddress
-	err := rd.state.read(func(s partition.Reader) error {
-		for _, id := range req.Blobs {
-			a := partition.BlobAddress{Partition: rd.cfg.Partition, Hub: req.Hub, ID: id}
-			if upload, err := partition.IsUpload(s, a); err != nil {
-				return err
-			} else if upload || !req.OnlyUploads {
-				wanted = append(wanted, a)
-			}
+	var named []partition.BlobAddress
+	if req.Hub == "" {
+		err := rd.readConfirmed(ctx, func(s partition.Reader) (err error) {
+			named, err = partition.FindBlobs(s, rd.cfg.Partition, req.Blobs, req.OnlyUploads)
+			return err
+		})
+		if err != nil || len(named) == 0 {
+			return err
 		}
-		return nil
-	})
-	if err != nil || len(wanted) == 0 {
-		return err
+	} else {
+		for _, id := range req.Blobs {
+			named = append(named, partition.BlobAddress{Partition: rd.cfg.Partition, Hub: req.Hub, ID: id})
+		}
 	}
 	return b.change(ctx, func(l *loop) (refusal, err error) {
-		for i := 0; i < len(wanted) && err == nil; i++ {
-			err = partition.NoteBlobCarried(&l.state, wanted[i], l.now)
+		for i := 0; i < len(named) && err == nil; i++ {
+			err = partition.NoteBlobNamed(&l.state, named[i], req.Hub != "", l.now)
 		}
 		return nil, err
 	})
 }
 
-// reportingBlobs adds a call of [Config].BlobsStored to the callback of a result that names blobs.
-func (c *Config) reportingBlobs(r *contract.ActivityResult, recorded func(error)) func(error) {
-	var ids []history.BlobID
-	for _, id := range history.BlobsIn(r.Result) {
-		ids = append(ids, id)
+// markBlobs adds a [partition.BlobMark] for each name in an entry that is complete. All writes of a leader pass here.
+// Without a name, that costs one fast pass over their bytes.
+func (b *base) markBlobs(e *entry) error {
+	if !history.MayNameBlobs(e.Batch.Repr()) || b.cfg.formatLevel() < history.BlobLevel {
+		return nil
 	}
-	if len(ids) == 0 || c.BlobsStored == nil {
-		return recorded
-	}
-	hub := r.Attempt.Hub
-	return func(err error) {
-		if err == nil {
-			c.BlobsStored(hub, ids)
+	named := partition.EntryBlobs{}
+	for r := e.Batch.Reader(); len(r) > 0; {
+		kind, key, value, _, err := r.Next()
+		if err != nil {
+			return fmt.Errorf("search an entry for the names of blobs: %w", err)
 		}
-		recorded(err)
+		named.Add(key, value, kind == pebble.InternalKeyKindSet)
 	}
+	named.Mark(b.cfg.Partition, b.cut, func(key, value []byte) { _ = e.Batch.Set(key, value, nil) }) // into memory; cannot fail
+	return nil
+}
+
+// MarksRequest asks for the page behind a mark.
+type MarksRequest struct {
+	Partition uint32
+	After     partition.BlobMark
+}
+
+// Marks returns a page; see [partition.ListBlobMarks].
+func (b Blobs) Marks(ctx context.Context, req MarksRequest) (page []partition.BlobMark, err error) {
+	rd := &b.Of.loop.readers
+	if rd.cfg.formatLevel() < history.BlobLevel { // it writes no marks until its node learns of the upgrade
+		return nil, api.ErrNotLeading
+	}
+	err = rd.readConfirmed(ctx, func(s partition.Reader) (err error) {
+		page, err = partition.ListBlobMarks(s, rd.cfg.Partition, req.After)
+		return err
+	})
+	return page, err
 }
 
 // Loose returns a page; see [partition.ListLooseBlobs].
@@ -148,15 +168,19 @@ func (b Blobs) Loose(ctx context.Context, req api.LooseBlobsRequest) (page parti
 	return page, err
 }
 
-// DeleteBlobsRequest asks for the deletion of loose blobs that no row names.
+// DeleteBlobsRequest asks for the deletion of loose blobs that no row names, and of marks that are reported.
 type DeleteBlobsRequest struct {
 	Partition uint32
 	Blobs     []partition.LooseBlob
+	Marks     []partition.BlobMark
 }
 
 // Delete returns when the deletion is committed; see [partition.DeleteLooseBlob].
 func (b Blobs) Delete(ctx context.Context, req DeleteBlobsRequest) error {
 	return b.change(ctx, func(l *loop) (refusal, err error) {
+		for _, m := range req.Marks {
+			partition.DeleteBlobMark(&l.state, l.cfg.Partition, m)
+		}
 		for i := 0; i < len(req.Blobs) && err == nil; i++ {
 			_, err = partition.DeleteLooseBlob(&l.state, l.cfg.Partition, req.Blobs[i])
 		}

@@ -130,8 +130,6 @@ type Config struct {
 	Values *valuefiles.Files
 	// Stage is [raftlog.Leadership.Stage]. It may be nil.
 	Stage func(ctx context.Context, head []byte, rests [][]byte) (drop func())
-	// BlobsStored is told the blobs that a recorded result names. It must not block. It may be nil.
-	BlobsStored func(history.TaskHub, []history.BlobID)
 	// MaxEntryBytes is the largest batch that Log accepts. 0: any size.
 	MaxEntryBytes int
 	// StreamBytes takes the place of [history.MaxStreamBytes] in tests, unless it is 0.

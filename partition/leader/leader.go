@@ -81,7 +81,7 @@ func (l *Leader) end() {
 //
 // A node that has seen a higher epoch must ignore the answer of this leader.
 func (l *Leader) Complete(r contract.ActivityResult, recorded func(error)) {
-	recorded = onceWithoutAnswer(&l.callbacks, l.loop.cfg.reportingBlobs(&r, recorded))
+	recorded = onceWithoutAnswer(&l.callbacks, recorded)
 	if err := l.loop.inputs.push(&result{r, recorded}, resultInputs); err != nil {
 		recorded(err)
 	}

@@ -113,12 +113,12 @@ func (b *base) proposeAhead() error {
 }
 
 func (b *base) send(e *entry) error {
-	repr := e.Batch.Repr()
 	// The entry is in flight even if the log refuses it: failWaiting finds its callers there.
 	b.inFlight = append(b.inFlight, e)
-	if err := cmp.Or(b.failure(), b.checkSize(e)); err != nil {
+	if err := cmp.Or(b.failure(), b.markBlobs(e), b.checkSize(e)); err != nil {
 		return err
 	}
+	repr := e.Batch.Repr()
 	sequence, err := b.cfg.Log.Propose(repr)
 	if err != nil {
 		return fmt.Errorf("propose to partition %d: %w", b.cfg.Partition, err)

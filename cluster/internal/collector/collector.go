@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/api"
@@ -103,13 +101,8 @@ type findings struct {
 	namedOthers    bool // an unnamed blob did
 }
 
-// candidates are the loose blobs and uploads that no search has found yet.
-type candidates map[history.BlobID]candidate
-
-type candidate struct {
-	partition.LooseBlob
-	upload bool // see [partition.LooseBlobs].Uploads
-}
+// candidates are the loose blobs that no search has found yet.
+type candidates map[history.BlobID]partition.LooseBlob
 
 // candidateBytes is the memory for one of them.
 const candidateBytes = 200
@@ -121,6 +114,9 @@ func (c *Collector) round(ctx context.Context, eager bool) (found findings, err 
 		return found, nil
 	}
 	ctx = route.LimitSearch(ctx, leaderSearch)
+	if err := c.reportMarks(ctx, l, l.Freeze.Stage >= freeze.Frozen); err != nil { // so that uploads become loose
+		return found, err
+	}
 	most, batch := math.MaxInt, candidates{}
 	if c.Memory > 0 {
 		most = int(c.Memory / 16 / candidateBytes)
@@ -129,12 +125,9 @@ func (c *Collector) round(ctx context.Context, eager bool) (found findings, err 
 		for q, more := (api.LooseBlobsRequest{Partition: p.ID, Eager: eager}), true; more; {
 			page, err := route.LooseBlobs.Read(ctx, c.Router, q)
 			for _, b := range page.Blobs {
-				batch[b.ID] = candidate{b, false}
+				batch[b.ID] = b
 			}
-			for _, b := range page.Uploads {
-				batch[b.ID] = candidate{b, true}
-			}
-			if found.loose += len(page.Blobs) + len(page.Uploads); err == nil && len(batch) >= most {
+			if found.loose += len(page.Blobs); err == nil && len(batch) >= most {
 				err, batch = c.sweep(ctx, l, batch, &found), candidates{}
 			}
 			if err != nil {
@@ -149,18 +142,18 @@ func (c *Collector) round(ctx context.Context, eager bool) (found findings, err 
 
 // sweep deletes the candidates that no row names, and adds them to the findings.
 func (c *Collector) sweep(ctx context.Context, l *layout.Layout, batch candidates, found *findings) error {
-	if err := c.searchWithUploads(ctx, l, batch); err != nil {
+	if err := c.search(ctx, l, batch); err != nil || len(batch) == 0 {
 		return err
 	}
-	// Partitions take a cut one after the other. Meanwhile a caller can store a name in one that has taken it, and delete it
-	// from one that has not. The next cut has that name.
-	if err := c.search(ctx, l, batch); err != nil || len(batch) == 0 {
+	// Partitions take a cut one after the other. Meanwhile a name can be stored in one that has taken it, and be deleted
+	// from one that has not. Its mark changes the record of the blob, which then refuses the deletion.
+	if err := c.reportMarks(ctx, l, false); err != nil {
 		return err
 	}
 	unnamed := make(map[uint32][]partition.LooseBlob)
 	for id, b := range batch {
 		p := c.Layouts.PartitionOf(id.Slot())
-		unnamed[p] = append(unnamed[p], b.LooseBlob)
+		unnamed[p] = append(unnamed[p], b)
 		found.unnamed, found.namedOthers = found.unnamed+1, found.namedOthers || b.NamesOthers
 	}
 	for p, left := range unnamed {
@@ -179,24 +172,30 @@ func (c *Collector) sweep(ctx context.Context, l *layout.Layout, batch candidate
 	return nil
 }
 
-// searchWithUploads is [Collector.search], and also takes all uploads out of the batch. Those that a row names are no
-// longer kept for their clients.
-func (c *Collector) searchWithUploads(ctx context.Context, l *layout.Layout, batch candidates) error {
-	uploads := make(map[history.TaskHub][]history.BlobID)
-	for id, b := range batch {
-		if b.upload {
-			uploads[b.Hub] = append(uploads[b.Hub], id)
+// reportMarks tells the partitions of blobs that rows have got their names, and then deletes the marks that say so.
+//
+// A frozen cluster takes no change. With frozen, the marks stay, and only one that would end the day of an upload is an error.
+func (c *Collector) reportMarks(ctx context.Context, l *layout.Layout, frozen bool) error {
+	for _, p := range l.Partitions {
+		for q := (leader.MarksRequest{Partition: p.ID}); ; {
+			marks, err := route.BlobMarks.Read(ctx, c.Router, q)
+			if err != nil {
+				return err
+			}
+			named := api.NameBlobsRequest{OnlyUploads: frozen}
+			for _, m := range marks {
+				named.Blobs, q.After = append(named.Blobs, m.ID), m
+			}
+			if err = c.Router.NameBlobs(ctx, named); err == nil && len(marks) > 0 && !frozen {
+				_, err = route.DeleteBlobs.Read(ctx, c.Router, leader.DeleteBlobsRequest{Partition: p.ID, Marks: marks})
+			}
+			if err != nil {
+				return err
+			}
+			if len(marks) < partition.BlobMarksPerPage {
+				break
+			}
 		}
 	}
-	if err := c.search(ctx, l, batch); err != nil {
-		return err
-	}
-	for hub, ids := range uploads {
-		named := slices.DeleteFunc(ids, func(id history.BlobID) bool { return batch[id].upload })
-		if err := c.Router.NoteUploads(ctx, hub, named); err != nil {
-			return err
-		}
-	}
-	maps.DeleteFunc(batch, func(_ history.BlobID, b candidate) bool { return b.upload })
 	return nil
 }

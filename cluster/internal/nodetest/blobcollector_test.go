@@ -10,6 +10,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -171,6 +172,144 @@ func TestANameMovesDuringTheCut(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A run of handOver stores a name in a way that no request sees, and stays open.
+var (
+	handOver = reprise.NewOrchestrator[string, int]("hand-over")
+	tell     = reprise.NewActivity[string, reprise.Blob]("tell", reprise.Retry(2, time.Hour))
+	told     = reprise.NewStream[reprise.Blob]("told")
+
+	waysOfActivities = []string{"progress", "a stream item", "a failure", "a result"}
+)
+
+// bindHandOver lets the activity of each run wait for its name.
+func bindHandOver(names map[history.InstanceID]chan reprise.Blob) func(*reprise.Registry, string) {
+	return func(r *reprise.Registry, _ string) {
+		reprise.Bind(r, handOver, func(o *reprise.Orchestration, way string) (int, error) {
+			if _, err := tell.Call(o, way); err != nil {
+				return 0, err
+			}
+			return item.Await(o)
+		})
+		reprise.Bind(r, tell, func(ctx context.Context, way string) (b reprise.Blob, err error) {
+			select {
+			case b = <-names[reprise.Attempt(ctx).Instance]:
+			case <-ctx.Done():
+				return "", ctx.Err()
+			}
+			switch way {
+			case "progress":
+				err = reprise.Heartbeat(ctx, b)
+			case "a stream item":
+				err = errors.Join(told.Write(ctx, b), reprise.FlushStreams(ctx))
+			case "a failure":
+				return "", fmt.Errorf("cannot read %s", b)
+			case "a result":
+				return b, nil
+			}
+			<-ctx.Done()
+			return "", errors.Join(err, ctx.Err())
+		})
+	}
+}
+
+// drop deletes a run, and asks no other partition.
+func drop(ctx context.Context, c *client.Client, id history.InstanceID) error {
+	ended := c.Terminate(ctx, id, nil, client.WithoutChildren())
+	_, err := c.Purge(ctx, id)
+	return errors.Join(ended, err)
+}
+
+func TestActivitiesEndTheDayOfAnUpload(t *testing.T) {
+	names := map[history.InstanceID]chan reprise.Blob{"r": make(chan reprise.Blob, 1)}
+	inGallery(t, func(t *testing.T, g *gallery) {
+		for _, way := range waysOfActivities {
+			b := g.upload([]byte(way))
+			names["r"] <- b
+			_, err := client.Run(t.Context(), g.c, handOver, way, client.WithID("r"))
+			g.must(err)
+			time.Sleep(time.Second) // until the name is stored
+			g.must(drop(t.Context(), g.c, "r"))
+			time.Sleep(3 * time.Second) // until the attempt has ended
+			g.collect()
+			if _, err := g.c.OpenBlob(t.Context(), b); !errors.Is(err, reprise.ErrNoBlob) {
+				t.Errorf("the name was in %s, and opening the blob gives %v", way, err)
+			}
+		}
+	}, func(w *testCluster) { w.bind = bindHandOver(names) })
+}
+
+// At each cut of a round, an activity stores the name in a partition that has taken the cut. Then the run that had it
+// before is purged from one that has not. So some row always has the name, and no cut has it.
+func TestANameMovesDuringEachCut(t *testing.T) {
+	for _, way := range waysOfActivities {
+		t.Run(way, func(t *testing.T) {
+			names := map[history.InstanceID]chan reprise.Blob{}
+			var atCut atomic.Pointer[func(leader.HeldState)]
+			inGallery(t, func(t *testing.T, g *gallery) {
+				p, homes := photo{Motif: "river"}, []string{"c", "a", "c"}
+				var runs []history.InstanceID
+				var partitions []uint32
+				var clients []*client.Client
+				for i, node := range homes {
+					id := history.InstanceID(g.idLedBy(node, fmt.Sprint("r", i, "-")))
+					partition, _ := g.nodes[node].Router.PartitionOf(entityRef(id))
+					runs, partitions, clients = append(runs, id), append(partitions, partition), append(clients, g.via(node))
+					names[id] = make(chan reprise.Blob, 1)
+				}
+				b := g.developed(string(runs[0]), p)
+				for i, id := range runs[1:] {
+					_, err := client.Run(t.Context(), clients[1+i], handOver, way, client.WithID(id))
+					g.must(err)
+				}
+				time.Sleep(time.Second) // until their activities run
+				delay := func(late, early string) {
+					g.network.SetLink("b", peer.NodeID(late), peer.Fault{MinDelay: 200 * time.Millisecond, MaxDelay: 200 * time.Millisecond})
+					g.network.SetLink("b", peer.NodeID(early), peer.Fault{})
+				}
+				var mu sync.Mutex
+				var moves sync.WaitGroup
+				cuts := map[uint32]int{}
+				move := func(s leader.HeldState) {
+					mu.Lock()
+					defer mu.Unlock()
+					cuts[s.Partition]++
+					if n := cuts[s.Partition]; n < len(runs) && s.Partition == partitions[n] {
+						names[runs[n]] <- b
+						moves.Go(func() {
+							time.Sleep(50 * time.Millisecond) // until the name is stored
+							if err := drop(t.Context(), clients[n-1], runs[n-1]); err != nil {
+								t.Error(err)
+							}
+						})
+					} else if n == 1 && s.Partition == partitions[0] {
+						delay("a", "c")
+					}
+				}
+				atCut.Store(&move)
+				delay("c", "a")
+				_, err := g.nodes["b"].CompactNode(g.within(10*time.Minute), "b")
+				g.must(err)
+				moves.Wait()
+				if _, err := g.c.Status(t.Context(), runs[0]); !errors.Is(err, client.ErrNotFound) {
+					t.Fatalf("the name has not moved, so this test shows nothing: %v", err)
+				}
+				g.wantBlob(b, p.content())
+			}, func(w *testCluster) {
+				w.bind, w.configure = bindHandOver(names), func(c *cluster.Config) {
+					c.TuneLeader = func(l *leader.Config) {
+						hold := l.Hold
+						l.Hold = func(s leader.HeldState) {
+							if hold(s); atCut.Load() != nil {
+								(*atCut.Load())(s)
+							}
+						}
+					}
+				}
+			})
+		})
+	}
 }
 
 // The second attempt gets a blob as progress, saves other progress, and returns the blob much later.

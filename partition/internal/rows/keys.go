@@ -71,6 +71,7 @@ const (
 	TableBlobPieces     Table = 62
 	TableQueueArrivals  Table = 63
 	TableDeclaredQueues Table = 64
+	TableBlobMarks      Table = 65
 	TableRestored       Table = 255 // the last one, so that a restore can write its row at the end
 )
 
@@ -88,7 +89,7 @@ var tableNames = map[Table]string{
 	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
 	TableQueueFloors: "queue-floors", TableQueueBookings: "queue-bookings", TableFormer: "former", TablePurgedHashes: "purged-hashes",
 	TableGenerations: "generations", TableBlobs: "blobs", TableBlobPieces: "blob-pieces",
-	TableQueueArrivals: "queue-arrivals", TableDeclaredQueues: "declared-queues",
+	TableQueueArrivals: "queue-arrivals", TableDeclaredQueues: "declared-queues", TableBlobMarks: "blob-marks",
 }
 
 // String returns the table's name.

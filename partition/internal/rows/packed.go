@@ -26,6 +26,7 @@ func SetPacked(s Store, row, data []byte) {
 		if block := s2.Encode(room[:], data); len(block) < len(data) {
 			value := PieceValue(1, block)
 			value[1] = packedFlag
+			revealBlobs(s, row, data)
 			s.Set(append(row, 0, 0), value)
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/pack"
 )
@@ -82,10 +83,21 @@ func SetWithin(s Store, row, data []byte, inline int) int {
 	for n := 1; n < pieces; n++ {
 		begin := first + (n-1)*PieceBytes
 		s.WriteAhead(PieceKey(row, n), PieceValue(pieces, data[begin:min(begin+PieceBytes, len(data))]))
+		if cut, ok := history.BlobAround(data, begin); ok {
+			revealBlobs(s, row, data[cut.From:cut.To])
+		}
 	}
 	s.Set(PieceKey(row, 0), PieceValue(pieces, data[:first]))
 	s.Delete(marker)
 	return pieces
+}
+
+// revealBlobs makes the entry show the names of blobs that the stored form of a row hides, so that they get their marks.
+// It deletes keys that never exist, so it changes no state at any format level.
+func revealBlobs(s Store, row, data []byte) {
+	for _, id := range history.BlobsIn(data) {
+		s.Delete(append(TableKey(binary.BigEndian.Uint32(row), TableBlobMarks, len(id)), id...))
+	}
 }
 
 // Parts returns the values that [Set] writes for a row: each is head, followed by one of rests.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/member/rpc"
@@ -30,6 +29,11 @@ var (
 		method:    "blob/loose",
 		partition: func(q api.LooseBlobsRequest) uint32 { return q.Partition },
 		call:      onBlobs(leader.Blobs.Loose),
+	})
+	BlobMarks = declareReading(reading[leader.MarksRequest, []partition.BlobMark]{
+		method:    "blob/marks",
+		partition: func(q leader.MarksRequest) uint32 { return q.Partition },
+		call:      onBlobs(leader.Blobs.Marks),
 	})
 	DeleteBlobs = declareReading(reading[leader.DeleteBlobsRequest, struct{}]{
 		method:    "blob/delete",
@@ -92,39 +96,24 @@ func (r *Router) WriteBlob(ctx context.Context, req api.WriteBlobRequest) error 
 	return nil
 }
 
-const (
-	// notedAtOnce is how many blobs one entry notes as carried.
-	notedAtOnce = 1000
-	// noteSearch is how long [Router.NoteUploadsLater] waits for a partition without a leader.
-	noteSearch = 30 * time.Second
-)
+// notedAtOnce is how many blobs one entry notes as named.
+const notedAtOnce = 1000
 
-// noteCarried follows a request that has stored the names of blobs. They count as used then, so no collector deletes them
-// that has searched the partition of the request before.
+// noteCarried follows a request that has stored the names of blobs. Its caller may know them, so they get a grace.
 func (r *Router) noteCarried(ctx context.Context, hub history.TaskHub, blobs []history.BlobID) error {
-	if err := r.note(ctx, api.NameBlobsRequest{Hub: hub, Blobs: blobs}); err != nil {
+	if err := r.NameBlobs(ctx, api.NameBlobsRequest{Hub: hub, Blobs: blobs}); err != nil && !errors.Is(err, api.ErrFrozen) {
 		return fmt.Errorf("%w: the request is stored, but the partition of a blob does not know yet; repeat it: %v", rpc.ErrUnavailable, err)
 	}
 	return nil
 }
 
-// NoteUploads says that rows have the names of blobs. Those of clients are then no longer kept for a day.
-func (r *Router) NoteUploads(ctx context.Context, hub history.TaskHub, blobs []history.BlobID) error {
-	return r.note(ctx, api.NameBlobsRequest{Hub: hub, Blobs: blobs, OnlyUploads: true})
-}
-
-// NoteUploadsLater is like [Router.NoteUploads], but does not wait.
-func (r *Router) NoteUploadsLater(hub history.TaskHub, blobs []history.BlobID) {
-	go func() { _ = r.NoteUploads(LimitSearch(r.ctx, noteSearch), hub, blobs) }() // after a failure, the collector does it
-}
-
-// note sends each partition its part of a request.
-func (r *Router) note(ctx context.Context, all api.NameBlobsRequest) error {
+// NameBlobs sends each partition its part of a request.
+func (r *Router) NameBlobs(ctx context.Context, all api.NameBlobsRequest) error {
 	if len(all.Blobs) == 0 || r.layouts.FormatLevel() < history.BlobLevel {
 		return nil
 	}
 	homes := r.byPartition(all)
-	err := InParallel(len(homes), func(i int) (err error) {
+	return InParallel(len(homes), func(i int) (err error) {
 		q := homes[i]
 		for q.Blobs = range slices.Chunk(homes[i].Blobs, notedAtOnce) {
 			if _, err = nameBlobs.Read(ctx, r, q); err != nil {
@@ -133,10 +122,6 @@ func (r *Router) note(ctx context.Context, all api.NameBlobsRequest) error {
 		}
 		return err
 	})
-	if errors.Is(err, api.ErrFrozen) { // a freeze has stopped the collector, too
-		return nil
-	}
-	return err
 }
 
 func (r *Router) byPartition(all api.NameBlobsRequest) (homes []api.NameBlobsRequest) {
