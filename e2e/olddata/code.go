@@ -2,9 +2,9 @@ package olddata
 
 import (
 	"context"
-	"errors"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +52,8 @@ type Shop struct {
 	Name     string
 	Declines atomic.Bool
 	Packed   chan struct{}
+	// Keys has the idempotency key for each input of [Task].
+	Keys sync.Map
 }
 
 // Registry returns the code for a node.
@@ -66,13 +68,14 @@ func (s *Shop) Registry() *reprise.Registry {
 	s.bindFlow(r)
 	s.bindEffects(r)
 	s.bindEditions(r)
+	s.bindBulk(r)
 	return r
 }
 
 func (s *Shop) step(ctx context.Context, name string) (string, error) {
 	switch {
 	case name == "charge" && s.Declines.Load():
-		return "", reprise.NonRetryable(errors.New("the card was declined"))
+		return "", reprise.NewError("declined", "the card was declined")
 	case name == "pack":
 		select {
 		case <-s.Packed:

@@ -29,6 +29,7 @@ const (
 	flowLevel       = 5 // queues, limiters, streams, payloads that are stored once, failed signals, receipts, encrypted archives
 	effectsLevel    = 6 // sagas, message IDs, canaries and kept executions
 	storyLevel      = 7 // runs of [Story], steps to check, dropped events and withdrawals
+	bulkLevel       = 8 // values beside the log, blobs, batches, jobs of activities, priorities, kept fields and used IDs
 )
 
 var batches = []string{Flushed, Logged}
@@ -69,6 +70,20 @@ var outputs = []struct {
 	{effectsLevel, "versioned", "2.0 approval:new"},
 	{effectsLevel, "newest", "reserve:new ship:new"},
 	{effectsLevel, "large", "reserve:old approval:new ship:new"},
+	{bulkLevel, "tolerant", "done:2 failed:1"}, // a retry leaves its result
+	{bulkLevel, "broken", "done:4 failed:0"},
+	{bulkLevel, "importing", "done:3 failed:1"},
+	{bulkLevel, "running-job", "pack:new"},
+	{bulkLevel, "failed-job", "charge:new"},
+	{bulkLevel, "purged-job", "ship:new"},
+	{bulkLevel, "busy", "place:1"},
+	{bulkLevel, "high", "place:2"},
+	{bulkLevel, "low", "place:3"},
+	{bulkLevel, "freed", "place:4"},
+	{bulkLevel, "filed", Scan},
+	{bulkLevel, "result-field", "{lamp result:old}"},
+	{bulkLevel, "message-field", "{lamp message:old}"},
+	{bulkLevel, "family", "reserve:old (reserve:old approval:new ship:new) ship:new"},
 }
 
 // TestDataOfEveryRelease opens the directories of each release, and finishes their work. Time is simulated
@@ -90,18 +105,7 @@ func TestDataOfEveryRelease(t *testing.T) {
 				c.checkStores(archive)
 
 				c.startAt(facts.Killed.Add(Delay / 4))
-				c.checkUnchanged()
-				c.upgrade()
-				c.checkLists()
-				c.finishActivities()
-				c.finishBatch(Flushed)
-				c.stop()
-
-				c.startAt(facts.Killed.Add(3 * Delay))
-				c.finishBatch(Logged)
-				c.checkResults()
-				c.checkJobs()
-				c.checkSchedules()
+				c.finishAll()
 				if retention {
 					c.stop()
 					c.startAt(facts.Killed.Add(8 * 24 * time.Hour))
@@ -121,6 +125,22 @@ type oldCluster struct {
 
 func id(batch, name string) history.InstanceID { return history.InstanceID(batch + "-" + name) }
 
+// finishAll checks what the release has left, and ends its work. The nodes restart between the batches.
+func (c *oldCluster) finishAll() {
+	c.checkUnchanged()
+	c.upgrade()
+	c.checkLists()
+	c.finishActivities()
+	c.finishBatch(Flushed)
+	c.stop()
+
+	c.startAt(c.facts.Killed.Add(3 * Delay))
+	c.finishBatch(Logged)
+	c.checkResults()
+	c.checkJobs()
+	c.checkSchedules()
+}
+
 // checkStores makes sure that the nodes need both their states and their logs, and that one is behind.
 func (c *oldCluster) checkStores(archive string) {
 	disk, _ := unpack(c.t, archive) // the nodes must be the first to open the other copy
@@ -130,7 +150,9 @@ func (c *oldCluster) checkStores(archive string) {
 	if len(killed) == 0 || len(killed) != len(stopped) {
 		c.t.Fatalf("the nodes have the replicas %+v and %+v", killed, stopped)
 	}
-	if c.level >= effectsLevel {
+	if c.level >= bulkLevel {
+		c.checkValueFiles(disk)
+	} else if c.level >= effectsLevel {
 		c.checkEntryFiles(disk)
 	}
 	for i, r := range killed {
@@ -163,6 +185,9 @@ func (c *oldCluster) checkUnchanged() {
 		}
 		if c.level >= storyLevel {
 			c.checkEditions(batch)
+		}
+		if c.level >= bulkLevel {
+			c.checkBulk(batch)
 		}
 		if c.level < managementLevel {
 			continue
@@ -245,6 +270,10 @@ func (c *oldCluster) finishBatch(batch string) {
 	if c.level >= storyLevel {
 		c.finishEditions(batch)
 	}
+	if c.level >= bulkLevel {
+		waiting = append(waiting, "freed", "filed", "result-field", "message-field", "family-child")
+		c.finishBulk(batch)
+	}
 	for _, name := range waiting {
 		check(c.t, client.Raise(ctx, c.Client, id(batch, name), Approval, "approval:new"))
 		c.output(id(batch, name))
@@ -274,6 +303,9 @@ func (c *oldCluster) checkResults() {
 		}
 		if c.level >= storyLevel {
 			c.checkStories(batch)
+		}
+		if c.level >= bulkLevel {
+			c.checkKeys(batch)
 		}
 		c.checkTerminated(id(batch, "terminated"), "not needed")
 		c.checkAccount(batch, "1110", "", 0)

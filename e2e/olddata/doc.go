@@ -1,7 +1,8 @@
-// Package olddata tests the newest code with the data directories of earlier releases.
+// Package olddata tests the newest code with the data directories and backups of earlier releases.
 //
 // testdata has an archive for each release, with the directories of a cluster of three nodes that was
-// killed in the middle of its work. After you have added a release to docs/reference/releases.md, run
+// killed in the middle of its work. A second archive has a backup of such a cluster, which is encrypted from 0.4 on.
+// After you have added a release to docs/reference/releases.md, run
 //
 //	go run ./e2e/olddata/add 0.7
 //

@@ -91,11 +91,12 @@ func (c *oldCluster) checkStories(batch string) {
 		if want.name == "grace" && batch != Logged {
 			continue
 		}
-		if want.name == "guarded" && c.level > storyLevel { // only release 0.6 has parked it before the charge
-			want.output = "charge:old"
-		}
 		id := id(batch, want.name)
-		check(c.t, client.Raise(c.ctx(), c.Client, id, Approval, ""))
+		if want.name == "guarded" && c.level > storyLevel { // release 0.6 has parked it before the charge, and later ones after the approval
+			want.output = "charge:old"
+		} else {
+			check(c.t, client.Raise(c.ctx(), c.Client, id, Approval, ""))
+		}
 		if got := c.output(id); got != want.output {
 			c.t.Errorf("%s returned %q; want %q", id, got, want.output)
 		}

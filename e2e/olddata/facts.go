@@ -21,6 +21,9 @@ const (
 // FactsFile is the file of an archive that has the [Facts], as JSON.
 const FactsFile = "facts.json"
 
+// BackupDir is the directory of an archive that has a backup. The release has made that just before the kill.
+const BackupDir = "backup"
+
 // Facts are what a release has said about its cluster just before the kill.
 type Facts struct {
 	Killed    time.Time
@@ -32,6 +35,8 @@ type Facts struct {
 	Delivered time.Time `json:",omitzero"`
 	// Keys has the idempotency key of the local activity that an instance was running.
 	Keys map[history.InstanceID]string `json:",omitempty"`
+	// TaskKeys has the idempotency key for each input with which [Task] has run.
+	TaskKeys map[string]string `json:",omitempty"`
 }
 
 // Instance is what all releases say about an orchestration, in a form that does not depend on the release.

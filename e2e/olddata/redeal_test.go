@@ -68,18 +68,7 @@ func TestOtherPartitionsForEveryRelease(t *testing.T) {
 					t.Fatalf("%d partitions have become %d, want %d: %v", old.Partitions, len(d.Partitions)-1, to.Partitions, err)
 				}
 				c.facts.Cluster = d.ID
-				c.checkUnchanged()
-				c.upgrade()
-				c.checkLists()
-				c.finishActivities()
-				c.finishBatch(Flushed)
-				c.stop()
-
-				c.startAt(facts.Killed.Add(3 * Delay))
-				c.finishBatch(Logged)
-				c.checkResults()
-				c.checkJobs()
-				c.checkSchedules()
+				c.finishAll()
 			})
 		})
 	}

@@ -52,7 +52,8 @@ func add(ctx context.Context, name string) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
 	checkout, data, program := filepath.Join(work, "checkout"), filepath.Join(work, "data"), filepath.Join(work, "fill")
-	if err := errors.Join(os.Mkdir(checkout, 0o755), os.Mkdir(data, 0o755)); err != nil {
+	saved := filepath.Join(work, "saved")
+	if err := errors.Join(os.Mkdir(checkout, 0o755), os.Mkdir(data, 0o755), os.Mkdir(saved, 0o755)); err != nil {
 		return err
 	}
 	if err := build(ctx, all[i], source, checkout, program); err != nil {
@@ -61,7 +62,10 @@ func add(ctx context.Context, name string) (err error) {
 	if err := fillAndKill(ctx, program, data); err != nil {
 		return fmt.Errorf("run fill: %w", err)
 	}
-	return pack(data, archive)
+	if err := splitOffBackup(data, saved); err != nil {
+		return err
+	}
+	return errors.Join(pack(data, archive), pack(saved, filepath.Join(source, "testdata", name+"-backup.zip")))
 }
 
 // build builds today's program fill with the code of a release.
@@ -105,7 +109,15 @@ func fillAndKill(ctx context.Context, program, dir string) error {
 	return nil
 }
 
-// pack writes the archive. It leaves out the reserves, which only take up space.
+// splitOffBackup moves the backup to another directory, which also gets the facts.
+func splitOffBackup(from, to string) error {
+	return errors.Join(
+		os.Rename(filepath.Join(from, olddata.BackupDir), filepath.Join(to, olddata.BackupDir)),
+		os.Link(filepath.Join(from, olddata.FactsFile), filepath.Join(to, olddata.FactsFile)),
+	)
+}
+
+// pack writes an archive. It leaves out the reserves, which only take up space.
 func pack(dir, archive string) error {
 	for _, node := range olddata.Nodes {
 		if err := os.Remove(filepath.Join(dir, node, "reserve")); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -85,6 +85,7 @@ func (f *filler) addGuardedRewind(batch string) {
 	f.shop.Declines.Store(false)
 	again := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: "step"}}}
 	must(f.client.RewindWith(f.ctx, id, client.RewindOptions{Reason: "the card works again", Guard: again}))
+	must(client.Raise(f.ctx, f.client, id, olddata.Approval, "")) // it parks when it would end without its apology
 	f.until(id, func(in client.Instance) bool { return in.Parked != "" })
 }
 

@@ -69,7 +69,8 @@ func (f *filler) addSagas(batch string) {
 	redone := f.run(batch+"-redone", olddata.Booking, "reserve charge")
 	f.reaches(redone, history.Failed)
 	f.shop.Declines.Store(false)
-	must(f.client.RewindWith(f.ctx, redone, client.RewindOptions{Undone: history.RedoUndone}))
+	redo := &history.Guard{Decisions: []history.Decision{{Choice: history.Redo, Step: "book"}}}
+	must(f.client.RewindWith(f.ctx, redone, client.RewindOptions{Undone: history.RedoUndone, Guard: redo}))
 	f.awaits(redone, "approval")
 
 	if batch == olddata.Logged {

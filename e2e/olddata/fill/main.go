@@ -8,8 +8,10 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/e2e/olddata"
@@ -33,10 +35,12 @@ type filler struct {
 	client *client.Client
 	facts  olddata.Facts
 	jobs   jobGate
+	// loading is set while large values must go through the logs. Beside them, they would force no snapshot.
+	loading atomic.Bool
 }
 
 func main() {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 9*time.Minute) // the story "draining" ends after ten
 	defer cancel()
 	f := &filler{ctx: ctx, shop: &olddata.Shop{Name: "old"}}
 	f.facts.Instances = map[history.InstanceID]olddata.Instance{}
@@ -51,6 +55,11 @@ func main() {
 	for id := range f.facts.Instances {
 		f.facts.Instances[id] = get(olddata.Describe(ctx, f.client, id))
 	}
+	f.facts.TaskKeys = map[string]string{}
+	for task, key := range f.shop.Keys.Range {
+		f.facts.TaskKeys[task.(string)] = key.(string)
+	}
+	get(backup.Create(ctx, f.client, backup.Dir(olddata.BackupDir), backup.Options{EncryptTo: []string{olddata.ArchiveKey}}))
 	f.facts.Killed = time.Now().UTC()
 	must(os.WriteFile(olddata.FactsFile, get(json.MarshalIndent(f.facts, "", "\t")), 0o644))
 	fmt.Println("ready")
@@ -71,6 +80,8 @@ func (f *filler) startNodes() {
 			TuneLeader: f.jobs.tune,
 			TuneRaft: func(c *raftlog.Config) {
 				c.SnapshotLogBytes, c.TrailingLogBytes, c.TruncateEntries = snapshotBytes, 1, 1
+				may := c.MayFileValues
+				c.MayFileValues = func() bool { return may() && !f.loading.Load() }
 			},
 		}, f.shop.Registry())))
 	}
@@ -87,10 +98,13 @@ func (f *filler) addBatch(batch string) {
 	f.addFlow(batch)
 	f.addEffects(batch)
 	f.addEditions(batch)
+	f.addBulk(batch)
 }
 
 // forceSnapshots writes so much to each partition that its replicas flush their state and cut their logs.
 func (f *filler) forceSnapshots() {
+	f.loading.Store(true)
+	defer f.loading.Store(false)
 	ballast := get(json.Marshal(olddata.Input{Kind: olddata.Plain, Account: strings.Repeat("x", snapshotBytes)}))
 	for i := range 4 * partitions {
 		id := history.InstanceID(fmt.Sprint("ballast-", i))
