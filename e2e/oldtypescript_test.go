@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -124,6 +125,38 @@ func TestRunsOfTheOldTypeScriptPackage(t *testing.T) {
 	s.finishOldRuns("shared")
 	s.wantEnd("shared-meanwhile", history.Completed, "a b", true)
 	s.wantEnd("shared-new", history.Completed, "a b! c", false)
+}
+
+// TestOldTypeScriptPackageInARollingUpgrade upgrades three nodes under load, in a task hub of each edition. A worker on the
+// package of release 0.6 stays, and ends its open runs at the new format level. Its sagas have edition 2, and "own-plain" has none.
+func TestOldTypeScriptPackageInARollingUpgrade(t *testing.T) {
+	dose.ProofOnly(t, "builds another release, and starts three nodes and Node.js")
+	project := javascript.Open(t, "..", "e2e/javascript")
+	for _, edition := range []int{0, 2} {
+		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
+			t.Parallel() // they mostly wait
+			s := startOpenStory(t, testcluster.Config{Nodes: 3, Role: "plain node", Program: previousProgram(t), Console: true}, []string{"own"})
+			_, err := callAsPrevious(s.ctx, t, s.node.APIAddr(), "edition", fmt.Sprint(edition))
+			s.must(err)
+			s.startNodeJS(project, withOldPackage(t))
+			for _, r := range oldPackageRuns {
+				if strings.HasPrefix(r.id, "own") {
+					s.start(r.id, openSaga, r.steps)
+					r.before(s, r.id)
+				}
+			}
+			s.start("own-plain", openSteps, "a b! c")
+			awaitHold(s, "own-plain")
+
+			load := s.beginSagas()
+			load.roll("")
+			s.raiseLevel()
+			s.finishOldRuns("own")
+			s.wantEnd("own-plain", history.Completed, "a b! c", true)
+			load.end()
+			s.must(s.cluster.Died())
+		})
+	}
 }
 
 func (s *openStory) finishOldRuns(wave string) {

@@ -48,13 +48,16 @@ var openRuns = []struct {
 
 const openStream = "p1 w1-before w1-after p2 w2!-before w2!-after p3"
 
+// oldEditions are those of Go code in release 0.6.
+var oldEditions = []int{0, 1, 2}
+
 // TestOpenRuns kills a node of the previous release in the middle of sagas, local activities, queues and streams.
 // This release ends the runs, and a bank outside the node says what they have done. The node has no peers, so it takes
 // the new format level at once.
 func TestOpenRuns(t *testing.T) {
 	dose.FullOnly(t, "builds another release")
 	old := previousProgram(t)
-	for _, edition := range []int{0, 2} {
+	for _, edition := range oldEditions {
 		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
 			t.Parallel() // they mostly wait
 			waves := []string{firstStart, secondStart}

@@ -3,10 +3,13 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/reprise-run/reprise"
@@ -73,13 +76,13 @@ func reachUndoOfRace(s *openStory, id string) {
 	eventually(s.t, id+" takes its step back", func() bool { return strings.Contains(s.bank.statement(id), "-r") })
 }
 
-// TestOpenRunsOnWorkers upgrades three nodes of the previous release during a canary, while runs are in the middle of
-// sagas, races and rewinds. It goes back, and upgrades again. Two waves of runs end on the old workers. Then a program of
-// this release takes the third over.
+// TestOpenRunsOnWorkers upgrades three nodes of the previous release under load and during a canary, while runs are in
+// the middle of sagas, races and rewinds. It goes back, and upgrades again. Two waves of runs end on the old workers. Then
+// a program of this release takes the third over.
 func TestOpenRunsOnWorkers(t *testing.T) {
 	dose.ProofOnly(t, "builds another release, and starts three nodes and three workers")
 	old := previousProgram(t)
-	for _, edition := range []int{0, 2} {
+	for _, edition := range oldEditions {
 		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
 			t.Parallel() // they mostly wait
 			waves := []string{belowLevel, onOldWorkers, onNewWorkers}
@@ -90,14 +93,8 @@ func TestOpenRunsOnWorkers(t *testing.T) {
 				s.openOnWorkers(wave)
 			}
 
-			for _, program := range []string{"", old, ""} {
-				for _, n := range s.cluster.Nodes {
-					s.must(n.Stop())
-					n.Use(program)
-					s.must(n.Start(s.ctx))
-					s.must(s.cluster.Ready(s.ctx))
-				}
-			}
+			load := s.beginSagas()
+			load.roll("", old, "")
 			s.awaitLevel(previousRelease(t).FormatLevel)
 			s.finishOnWorkers(belowLevel)
 			s.judgeCanary(belowLevel)
@@ -105,6 +102,7 @@ func TestOpenRunsOnWorkers(t *testing.T) {
 			s.raiseLevel()
 			s.finishOnWorkers(onOldWorkers)
 			s.judgeCanary(onOldWorkers)
+			load.end()
 
 			s.addWorker("v3", "")
 			s.must(s.api.EndCanary(s.ctx))
@@ -116,6 +114,61 @@ func TestOpenRunsOnWorkers(t *testing.T) {
 			s.finishOnWorkers(onNewWorkers)
 			s.must(s.cluster.Died())
 		})
+	}
+}
+
+// sagaLoad runs sagas without a pause, eight at a time. Every second one fails, and each must have the right statement.
+type sagaLoad struct {
+	*openStory
+	begun, ended atomic.Int64
+	end          func() // waits for the sagas that have begun
+}
+
+func (s *openStory) beginSagas() *sagaLoad {
+	var stopped atomic.Bool
+	var running sync.WaitGroup
+	l := &sagaLoad{openStory: s}
+	l.end = sync.OnceFunc(func() {
+		stopped.Store(true)
+		running.Wait()
+		s.t.Logf("%d sagas have run as load", l.ended.Load())
+	})
+	s.t.Cleanup(l.end)
+	for range 8 {
+		running.Go(func() {
+			for !stopped.Load() && !s.t.Failed() {
+				l.runOne(l.begun.Add(1))
+				l.ended.Add(1)
+			}
+		})
+	}
+	return l
+}
+
+func (l *sagaLoad) runOne(n int64) {
+	id, steps, status, statement := fmt.Sprint("load-", n), "a b c", history.Completed, "a b c"
+	if n%2 == 0 {
+		steps, status, statement = "a b x", history.Failed, "a b -b -a"
+	}
+	_, startErr := client.Run(l.ctx, l.api, openSaga, steps, client.WithID(history.InstanceID(id)))
+	in, err := l.api.Wait(l.ctx, history.InstanceID(id))
+	got := strings.Replace(l.bank.statement(id), "b -x ", "b ", 1) // after a lost attempt, a saga also undoes the declined step
+	if startErr != nil || err != nil || in.Status != status || got != statement {
+		l.t.Errorf("%s is %v and has booked %q, %v; want %v and %q", id, in.Status, got, errors.Join(startErr, err), status, statement)
+	}
+}
+
+// roll gives the nodes each program in turn, one node after the other. Sagas must end between two nodes.
+func (l *sagaLoad) roll(programs ...string) {
+	for _, program := range programs {
+		for _, n := range l.cluster.Nodes {
+			enough := l.ended.Load() + 20
+			eventually(l.t, "more sagas have ended", func() bool { return l.ended.Load() >= enough })
+			l.must(n.Stop())
+			n.Use(program)
+			l.must(n.Start(l.ctx))
+			l.must(l.cluster.Ready(l.ctx))
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -38,6 +39,13 @@ var operatorCalls = map[string]operatorCall{
 	"service":   startService,
 	"canary": func(ctx context.Context, c *client.Client, _ string, args []string) (string, error) {
 		return "", c.SetCanary(ctx, history.Canary{Release: args[0], Percent: 50})
+	},
+	"edition": func(ctx context.Context, c *client.Client, _ string, args []string) (string, error) {
+		hub, err := c.TaskHub(ctx)
+		if err = errors.Join(err, json.Unmarshal([]byte(`{"edition":`+args[0]+`}`), &hub.Settings)); err != nil { // only 0.6 has the field
+			return "", err
+		}
+		return "", c.SetTaskHub(ctx, hub.Name, &hub.Settings, "edition")
 	},
 	"connected": func(ctx context.Context, c *client.Client, _ string, args []string) (string, error) {
 		known, err := c.Releases(ctx)

@@ -47,5 +47,10 @@ worker.bindOrchestrator(new Orchestrator("open.saga"), async function* (o, input
   if (next) o.continueAsNew(next, true);
 });
 
+// Without a descriptor, a run has no edition.
+worker.addNamedOrchestrator("open.steps", async function* (o, steps) {
+  for (const step of steps.split(" ")) yield* Book.call(o, step);
+});
+
 process.stdin.on("end", () => process.exit()).resume(); // the test has ended
 await worker.start();
