@@ -38,7 +38,7 @@ func (o *Orchestration) newCall(what string) *future {
 	refusal := o.scope.whyNoStep(b)
 	f := o.newFuture(what, refusal)
 	if f.trail.tells, f.isCall = !o.hasOldRules(), !o.hasOldRules(); refusal == nil {
-		b.called, f.hasUndo = true, b.stepOf != nil
+		b.called, f.hasUndo, f.isEffect = true, b.stepOf != nil, o.countEffect()
 		b.acts(what)
 		return f
 	}

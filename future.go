@@ -189,6 +189,8 @@ type future struct {
 	lost bool
 	// hasUndo is true for a step of a saga. A local one is done before it gets its step and its saga.
 	hasUndo bool
+	// isEffect is true while it counts among the effects of the run.
+	isEffect bool
 	// cleanup is what [scope.cleansUp] said when it began.
 	cleanup bool
 	// These name the call for a person; see [future.askForCheck].
@@ -250,6 +252,9 @@ func (f *future) settle(result history.Payload, err error) {
 	}
 	if err != nil && f.isCall && !f.aborted {
 		f.noteFailure()
+	}
+	if f.isEffect && f.leftNothing() {
+		f.discountEffect()
 	}
 	waiters := f.waiters
 	f.waiters = nil

@@ -105,8 +105,10 @@ type trail struct {
 	// gaveUp is when such a call has failed, unless it is an operation or only reads. Its requests may outlive its functions.
 	gaveUp time.Time
 	// notBegun is true if the last attempt never began, and declined if it has failed without an effect after its
-	// cancellation.
+	// cancellation, or if no attempt of a sub-orchestration has left anything.
 	notBegun, declined bool
+	// childMayHaveLeft is true if an attempt of a sub-orchestration has not ruled out that something of it is in force.
+	childMayHaveLeft bool
 	// tells is true if the error may say that the call never began. Under the old rules, only oldruns.AwaitEnd sets it.
 	tells bool
 	// refused is true if a cancellation has refused the call.
@@ -228,8 +230,13 @@ func (a *attempts) noteEnd(p *engine.Promise) *history.Failure {
 		stray.Child, stray.Local, stray.left = cmp.Or(s.Instance, stray.Child), s.Instance == "", a.o.h.Now().Add(-s.Age)
 		t.earlier = append(t.earlier, stray)
 	}
+	leftNothing := p.LeftNothing && a.future.call != nil
+	if a.about.Kind == history.WaitsForChild {
+		t.childMayHaveLeft = t.childMayHaveLeft || !leftNothing && !f.NotBegun()
+		t.declined = leftNothing && !t.childMayHaveLeft
+	}
 	switch t.notBegun = f.NotBegun(); {
-	case f == nil || t.notBegun:
+	case f == nil || t.notBegun || leftNothing:
 	case operation:
 		t.unclear = t.unclear || errors.Is(&RemoteError{failure: f}, ErrOutcomeUnknown)
 	default:

@@ -326,6 +326,7 @@ func (o *Orchestration) signal(s *history.EntityOperationSignaled) error {
 	if o.here().scope.inUndo() {
 		o.undoChange(nil, s.Target)
 	}
+	o.countEffect()
 	o.h.SignalEntity(s)
 	return nil
 }
@@ -334,6 +335,7 @@ func (o *Orchestration) sendEvent(e *history.EventSent) error {
 	if _, err := o.send("event " + strconv.Quote(e.Name)); err != nil {
 		return err
 	}
+	o.countEffect()
 	o.h.SendEvent(e)
 	return nil
 }
@@ -342,6 +344,7 @@ func (o *Orchestration) startDetached(child *history.SubOrchestrationInstanceCre
 	if _, err := o.send("orchestration " + strconv.Quote(child.Name)); err != nil {
 		return err
 	}
+	o.countEffect()
 	o.h.StartDetached(child)
 	return nil
 }

@@ -72,6 +72,8 @@ type running struct {
 	checks map[*check]moment
 	// standing has the steps that sagas would undo. The old rules do not fill it.
 	standing map[*standingStep]moment
+	// effects counts what may be in force; see [Orchestration.countEffect].
+	effects int
 	// halfDone has the named changes of critical sections that have failed, by entity. A saga may still undo them.
 	halfDone map[history.InstanceID][]*check
 	// failed is true once the error of the run is final.

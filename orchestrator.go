@@ -112,6 +112,9 @@ func (d orchestrator) program(r *Registry, fn function[*Orchestration]) engine.P
 			if o.scope.err != nil && errors.Is(err, ErrCanceled) && !o.hasFailedCleanup(err) {
 				h.EndAsCanceled()
 			}
+			if o.effects == 0 && !o.hasOldRules() {
+				h.Checklist().NoteNothingLeft()
+			}
 			return nil, FailureOf(o.codec, err)
 		}
 		return output, nil

@@ -108,8 +108,9 @@ type Undo[In, Out any] struct {
 // attempt. So is a step whose output cannot be encoded or decoded. An operation of an entity
 // that fails has no effect, so it is not undone. Nor is a step that never began; see [ErrNotBegun].
 //
-// A sub-orchestration that was canceled, or has failed with an unknown outcome, is undone, too. That holds even if it
-// has done nothing, or if its own saga has already undone its steps. So its undo must not simply subtract.
+// A sub-orchestration that was canceled, or has failed with an unknown outcome, is undone unless it has certainly left
+// nothing in force: its sagas have undone their steps, it has sent nothing, and its other calls had no effect or [NoEffect].
+// Otherwise its own saga may have undone a part, so its undo must not simply subtract.
 //
 // A step whose input cannot be decoded is not undone. A step whose output is too large is.
 func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[In], in In) Future[Out] {
@@ -416,10 +417,15 @@ func (step sagaStep) nameIfUnsettled(o *Orchestration, err error, failed *Compen
 		f.withdrawCheck()
 		id = f.taskID
 	}
-	if err != nil {
+	switch {
+	case err != nil:
+		o.effects++ // the undo may be half done
 		o.askForCheck(history.StepToCheck{Step: step.what, TaskID: id, Cause: history.NotUndone}, failed)
-	} else if f != nil && f.trail.outlasted {
+	case f == nil:
+	case f.trail.outlasted:
 		o.askForCheck(history.StepToCheck{Step: step.what, TaskID: id, Cause: history.OutcomeUnknown}, nil)
+	default:
+		f.discountEffect()
 	}
 }
 

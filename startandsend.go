@@ -45,6 +45,7 @@ func (d orchestrator) startAndSend(o *Orchestration, in any, e event, data any, 
 		return fmt.Errorf("start orchestration %q with %s: %w", d.name, e.what, err)
 	}
 	compareInput(o, sent, dataType)
+	o.countEffect()
 	o.h.StartAndSend(child, sent)
 	return nil
 }

@@ -50,7 +50,7 @@ func (x *Execution) childEnded(e history.Event, id int32, result history.Payload
 		return
 	}
 	if p := x.pending[id]; p != nil {
-		p.Strays, p.QueueAge = note.Strays, note.QueueAge
+		p.Strays, p.QueueAge, p.LeftNothing = note.Strays, note.QueueAge, note.LeftNothing
 	}
 	x.settle(id, childPromise, result, failure)
 }

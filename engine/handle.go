@@ -32,6 +32,8 @@ type Promise struct {
 	FromOutside bool
 	// Changed is true if an operation in a critical section is known to have changed its entity.
 	Changed bool
+	// LeftNothing is true if a child has failed, and nothing that it has done is in force.
+	LeftNothing bool
 	// QueueAge is that of a child that has failed in a queue.
 	QueueAge history.QueueAge
 	// ScheduleToClose is that of an activity as the history has it. The code may have changed since.

@@ -146,7 +146,7 @@ func (x *Execution) annotate(e *history.Event) {
 	writes, key := !x.replay.active, x.keys.keyDecision(e)
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && !x.notes.lacksAny && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
-			e.Extra = history.Note{ClockRead: x.rules.takeClockRead(), Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
+			e.Extra = history.Note{ClockRead: x.rules.takeClockRead(), Guarded: true, GaveUp: x.gaveUpAt(), LeftNothing: x.checklist.leftNothing}.Extra()
 		}
 		return
 	}

@@ -18,6 +18,8 @@ type Checklist struct {
 	toCheck stepList
 	// inForce has the steps that sagas would undo.
 	inForce stepList
+	// leftNothing is set by [Checklist.NoteNothingLeft].
+	leftNothing bool
 }
 
 // Checklist returns the part of the execution that has its steps for a person to check.
@@ -27,6 +29,13 @@ func (h *Handle) Checklist() *Checklist { return &h.x.checklist }
 // Further calls of withdraw do nothing.
 func (cl *Checklist) AskForCheck(step history.StepToCheck) (withdraw func()) {
 	return cl.toCheck.add(step)
+}
+
+// NoteNothingLeft says that the code is about to fail, and that none of its effects is in force. After a rewind, the code
+// cannot know that, because the history may have lost steps.
+func (cl *Checklist) NoteNothingLeft() {
+	x := cl.x
+	cl.leftNothing = !x.started.Detached() && x.lastRewind.Number == 0 && x.rules.level >= history.LeftNothingLevel
 }
 
 // InCallback reports whether the function that has called into this module was itself called by this module, like that of

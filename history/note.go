@@ -117,6 +117,9 @@ type Note struct {
 	SinceTry int32
 	// Adoption is set on a decision for a child that exists, and on the [ExecutionRewound] that is sent and recorded for it.
 	Adoption *Adoption
+	// LeftNothing is set on the failed end of a child if no effect of that execution is in force. It is set on the outcome
+	// for the parent if that holds for the whole run.
+	LeftNothing bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -142,6 +145,9 @@ type Note struct {
 	// Reset are the timers before this event that start from zero, by this rewind or by one whose event it has removed.
 	Reset []TimerID
 }
+
+// LeftNothingLevel is the format level from which [Note].LeftNothing is set. Release 0.6 would undo the child on replay.
+const LeftNothingLevel = 8
 
 // TimerID is the ID of a [TimerCreated].
 type TimerID int32
@@ -298,7 +304,7 @@ func (n Note) Extra() []byte {
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
 		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly, len(n.Ancestors) > 0,
-		len(n.Overtaken) > 0, n.KeyRead, n.Point != nil, len(n.Reset) > 0, n.Unseen, n.SinceTry != 0, n.Adoption != nil))
+		len(n.Overtaken) > 0, n.KeyRead, n.Point != nil, len(n.Reset) > 0, n.Unseen, n.SinceTry != 0, n.Adoption != nil, n.LeftNothing))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -358,6 +364,7 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.Unseen)
 	pack.Number(c, &n.SinceTry)
 	pointer(c, &n.Adoption)
+	c.Bool(&n.LeftNothing)
 }
 
 // bodyField stores a body that may be nil.

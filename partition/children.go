@@ -314,6 +314,7 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 		} else if fx.onlyQueued {
 			failure = failure.AsNotBegun()
 		}
+		note.LeftNothing = fx.leftNothing
 		if place := r.Place; place != nil && failure != nil {
 			failure, note.QueueAge = new(*failure), place.Age
 			failure.NonRetriable = failure.NonRetriable || place.Displaced
@@ -328,10 +329,15 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 	if p.Operation == "" {
 		note.Releases = r.Releases.allReleases()
 	}
-	if note.Strays != nil || note.QueueAge != 0 || len(note.Releases) > 0 {
+	if note.Strays != nil || note.QueueAge != 0 || len(note.Releases) > 0 || note.LeftNothing {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)
+}
+
+// hasNoPast reports whether no earlier execution can have acted for the same step of the parent.
+func (r *Record) hasNoPast() bool {
+	return r.InFirstExecution() && len(r.Restarts) == 0 && !r.WasUnclear && !r.FollowsUnclear
 }
 
 // outcomeSignal is the operation that tells an entity how an orchestration ended that it has started.

@@ -41,6 +41,8 @@ type Turn struct {
 	NotBegun map[int32]bool
 	// OnlyQueued is set if no code of the instance has ever run. If the turn ends it, its parent is told so.
 	OnlyQueued bool
+	// Restored is set if a backup has brought the instance back, so it may have done more than its history says.
+	Restored bool
 	// OnlySetup is set if the turn gives an execution that has not begun what its orchestrator declares. The status stays.
 	OnlySetup bool
 	// NewPlace is set if [ChangePlace] has given the instance another place, for which the turn asks.
@@ -112,6 +114,8 @@ type Effects struct {
 	askedBytes int                         // see [maxAskedBytes]
 	heldBytes  int                         // see [littleHeldBytes]
 	onlyQueued bool                        // that of the turn
+	// leftNothing is [history.Note].LeftNothing for the parent.
+	leftNothing bool
 	resumed    bool                        // the decisions are from before a rewind or a fork
 	retries    []history.CodeRetry         // they tell which children are further tries
 	since      time.Time                   // for the rows of steps; see waitsince.go
@@ -366,7 +370,11 @@ func carryOut(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effect
 		}
 		r.Status = body.Status
 		r.Completed = t.Began
-		fx.Ended, fx.onlyQueued = true, t.OnlyQueued
+		note, err := e.Note()
+		if err != nil {
+			return err
+		}
+		fx.Ended, fx.onlyQueued, fx.leftNothing = true, t.OnlyQueued, note.LeftNothing && !t.Restored && r.hasNoPast()
 		notePendingStrays(a, r, t)
 		tellParent(a, r, body, fx)
 	}

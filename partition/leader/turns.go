@@ -71,7 +71,7 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	if t.NotBegun, err = ep.activities.notes.notBegunIn(in, t); err != nil {
 		return fx, err
 	}
-	t.Ended, t.Untaken = ep.now, in.leftBy(t.Episode)
+	t.Ended, t.Untaken, t.Restored = ep.now, in.leftBy(t.Episode), !ep.knowsAllOf(in)
 	t.Strays, t.Caller = ep.strayTurns(in, t), ep.activities.callerIn(in, &t.Episode)
 	if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
 		t.KeepExecutions = ep.cfg.Hub(in.ref.Hub).KeepExecutions

@@ -1,0 +1,30 @@
+package reprise
+
+// A child that fails tells its parent if it has certainly left nothing in force, so that no saga undoes it a second time.
+// Each call and each message counts as an effect from its start, unless it is part of an undo. Only certainty takes it
+// off the count, so a case that is missed here leaves the parent in doubt.
+
+// countEffect is called when the code begins a call or sends a message. It reports whether that counts.
+func (o *Orchestration) countEffect() bool {
+	if o.hasOldRules() || o.here().scope.inUndo() {
+		return false
+	}
+	o.effects++
+	return true
+}
+
+// leftNothing reports whether a call that is done has certainly had no effect.
+func (f *future) leftNothing() bool {
+	if f.trail.childMayHaveLeft {
+		return false
+	}
+	return f.noEffect || f.err != nil && !f.mayHaveActed()
+}
+
+// discountEffect says that nothing of the call is in force.
+func (f *future) discountEffect() {
+	if f.isEffect {
+		f.isEffect = false
+		f.o.effects--
+	}
+}
