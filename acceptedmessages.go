@@ -140,10 +140,32 @@ func (b *branch) stageAt(messages ...*future) stage {
 	return waits
 }
 
-// losesWork reports whether a cancellation from outside keeps the branch from its work on a message.
+// isCutOff reports whether a cancellation from outside reaches the branch after a message, and before it seeks the next.
+func (b *branch) isCutOff(err *CanceledError, at stage) bool {
+	return min(b.born, b.accepted.at) > err.scopeBorn && (at != seeksWork || b.stemsFromHandler() || b.accepted.holder != b && b.called)
+}
+
+// dropsMessage reports whether a block that fails or is canceled keeps a coroutine from its work on a message. If the
+// block's own function has taken that, it must have asked for the next one. Otherwise the coroutine is a part of its own
+// course, whose end the block reports.
+func (b *branch) dropsMessage(err *CanceledError, at stage) bool {
+	m := b.accepted
+	return b.isCutOff(err, at) && !b.home.cutsShort(err) && (m.holder.born > err.scopeBorn || m.holder.nextRound > m.at)
+}
+
+// nameDroppedMessage names that work as a [looseEnd], because the code of stored histories has not learned of it.
+func (r *running) nameDroppedMessage(b *branch) {
+	if !b.named && !b.dropped {
+		b.dropped = true
+		r.nameLooseEnd("the work of "+b.accepted.what, history.NoID, history.Unfinished)
+	}
+}
+
+// losesWork reports whether a cancellation from outside keeps the branch from work that the end of its block or the
+// handler of an update owes to a message.
 func (b *branch) losesWork(err *CanceledError, at stage) bool {
 	switch {
-	case min(b.born, b.accepted.at) <= err.scopeBorn, at == seeksWork && !b.stemsFromHandler() && (b.accepted.holder == b || !b.called):
+	case !b.isCutOff(err, at):
 		return false
 	case b.home.cutsShort(err):
 		block := b.home.finishingBlock()
@@ -171,5 +193,7 @@ func (r *running) stop(err *CanceledError, at stage) {
 	if b.stopped = err; b.losesWork(err, at) && !b.named && counts {
 		b.named = true
 		r.askForCheck(history.StepToCheck{Step: "the work of " + b.accepted.what, TaskID: history.NoID, Cause: history.Unfinished}, nil)
+	} else if b.dropsMessage(err, at) {
+		r.nameDroppedMessage(b)
 	}
 }

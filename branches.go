@@ -20,6 +20,8 @@ type branch struct {
 	accepted acceptedMessage
 	// called is true if it has begun a call for that message.
 	called bool
+	// nextRound is when it last asked for another message of that kind.
+	nextRound moment
 	// watched is when it last asked a channel or a condition, and timerFired is the newest timer that it has heard of.
 	watched, timerFired moment
 
@@ -33,6 +35,8 @@ type branch struct {
 	stopped *CanceledError
 	// named is true if the status names the work that such a cancellation has ended.
 	named bool
+	// dropped is true if the status names that work as a loose end.
+	dropped bool
 	// actedLate is true if one of its calls has succeeded in a canceled scope, or was given up there.
 	actedLate bool
 	// stepOf is set while it starts a step of that saga.

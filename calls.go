@@ -39,6 +39,7 @@ func (o *Orchestration) newCall(what string) *future {
 	f := o.newFuture(what, refusal)
 	if f.trail.tells, f.isCall = !o.hasOldRules(), !o.hasOldRules(); refusal == nil {
 		b.called, f.hasUndo, f.isEffect = true, b.stepOf != nil, o.countEffect()
+		f.forMessage = b.accepted.at != 0
 		b.acts(what)
 		return f
 	}
@@ -173,6 +174,9 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 		f.askForCheck(history.Unfinished)
 	}
 	f.by.named = f.by.named || f.owed && f.check != nil
+	if by := f.by.home.err; aborted && f.forMessage && !f.noEffect && f.canceled == error(by) && f.by.dropsMessage(by, waits) {
+		f.o.nameDroppedMessage(f.by) // it may not await the call
+	}
 }
 
 // stepError returns the error of a step, and remembers it if the step belongs to a cleanup. It is called where the error is

@@ -185,6 +185,8 @@ type future struct {
 	// owed is true if somebody relies on the call to finish, although no code may look at its outcome.
 	// That is decided when it is canceled.
 	owed bool
+	// forMessage is true if its branch had taken a message when the call began.
+	forMessage bool
 	// lost is true if a race has ended without it, so that nobody relies on its success.
 	lost bool
 	// hasUndo is true for a step of a saga. A local one is done before it gets its step and its saga.

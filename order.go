@@ -26,7 +26,9 @@ type messageWait struct {
 func (o *Orchestration) newMessage(what string) *future {
 	o = o.here()
 	f := o.newFuture(what, o.scope.whyNoMessage())
-	f.isMessage = true
+	if f.isMessage = true; f.by.accepted.what == what && !o.h.ReadOnly() {
+		f.by.nextRound = f.born
+	}
 	return f
 }
 
