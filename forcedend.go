@@ -16,6 +16,7 @@ var errOverrun = errors.New("its result was dropped")
 // standingStep is a step that its saga would undo.
 type standingStep struct {
 	what string
+	born moment
 	// future is nil for [Saga.OnFailure].
 	future *future
 	// by is the branch that answers for it. The branches from which that one stems answer for it, too.
@@ -63,16 +64,17 @@ func (step *sagaStep) keepInForce(o *Orchestration) {
 
 // stand notes that the step is in force, until it is released.
 func (step *sagaStep) stand(o *Orchestration, release func()) {
-	standing := &standingStep{what: step.what, future: step.future, by: o.branch(), release: release}
+	standing := &standingStep{what: step.what, born: nextMoment(), future: step.future, by: o.branch(), release: release}
 	if step.inForce = standing; o.hasOldRules() {
 		return
 	}
 	if o.standing == nil {
 		o.standing = make(map[*standingStep]moment)
 	}
-	o.standing[standing] = nextMoment()
+	o.standing[standing] = standing.born
 	standing.release = func() {
 		delete(o.standing, standing)
+		delete(o.completed, standing.born)
 		o.withdraw(standing.check)
 		release()
 	}

@@ -1,5 +1,7 @@
 package reprise
 
+import "errors"
+
 // A child that fails tells its parent if it has certainly left nothing in force, so that no saga undoes it a second time.
 // Each call and each message counts as an effect from its start, unless it is part of an undo. Only certainty takes it
 // off the count, so a case that is missed here leaves the parent in doubt.
@@ -26,5 +28,12 @@ func (f *future) discountEffect() {
 	if f.isEffect {
 		f.isEffect = false
 		f.o.effects--
+		f.o.settledDoubt = f.o.settledDoubt || errors.Is(f.err, ErrOutcomeUnknown)
 	}
+}
+
+// failsWithoutEffect reports whether a run that fails with err has certainly left nothing. If none of its calls accounts
+// for an unknown outcome, the code reports a doubt of its own.
+func (r *running) failsWithoutEffect(err error) bool {
+	return !r.hasOldRules() && r.effects == 0 && (r.settledDoubt || !errors.Is(err, ErrOutcomeUnknown))
 }

@@ -2,6 +2,8 @@ package reprise
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"sync/atomic"
 
 	"github.com/reprise-run/reprise/history"
@@ -10,8 +12,9 @@ import (
 // Nothing ends quietly. A block collects its loose ends: work that may have been left undone without a look. Code that
 // deals with one takes it off the list. When the block has ended, it names the rest for a person.
 //
-// There are four kinds: a failure that nobody has looked at, a cleanup that a cancellation has refused, the steps of
-// a saga that has missed an error, and the changes of a critical section that has failed.
+// These are the kinds: a failure that nobody has looked at, a cleanup that a cancellation has refused, the work on a message
+// that it has cut off, the steps of a saga that has missed an error or a cancellation, and the changes of a critical section
+// that has failed.
 //
 // Nothing here decides anything, and the code never learns of it: see [check].looseEnd. The old rules have no loose ends.
 
@@ -216,7 +219,46 @@ func (r *running) nameStandingSteps() {
 	}
 }
 
+// complete releases the steps of a saga that has succeeded, and remembers those that are in force. Those of a cleanup
+// are meant to outlast a cancellation.
+func (s *Saga) complete(o *Orchestration) {
+	cleanup := o.branch().scope.cleansUp()
+	for _, step := range s.steps {
+		standing, f := step.inForce, step.future
+		if standing == nil || o.standing[standing] == 0 && !o.hasOldRules() {
+			continue
+		}
+		standing.release()
+		if o.hasOldRules() || cleanup || f != nil && (!f.done || f.noEffect || f.check != nil) {
+			continue
+		}
+		named := history.StepToCheck{Step: step.what, TaskID: history.NoID}
+		if f != nil {
+			named.TaskID = f.taskID
+		}
+		if o.completed == nil {
+			o.completed = make(map[moment]history.StepToCheck)
+		}
+		o.completed[standing.born] = named
+	}
+}
+
+// coverCompleted is called when a saga fails. A function of [Saga.OnFailure] counts as the undo of the steps before it.
+func (s *Saga) coverCompleted(o *Orchestration) {
+	if s.hasFunctions() {
+		maps.DeleteFunc(o.completed, func(born moment, _ history.StepToCheck) bool { return born < s.lastAdd })
+	}
+}
+
+// nameCompletedSteps is called when the run ends as canceled. That status alone would suggest that its sagas were undone.
+func (r *running) nameCompletedSteps() {
+	for _, born := range slices.Sorted(maps.Keys(r.completed)) {
+		r.nameLooseEnd(r.completed[born].Step, r.completed[born].TaskID, history.NotUndone)
+	}
+}
+
 func (r *running) nameStandingStep(step *standingStep) {
+	delete(r.completed, step.born)
 	switch f := step.future; {
 	case f == nil:
 		step.check = r.nameLooseEnd(step.what, history.NoID, history.NotUndone)

@@ -72,8 +72,12 @@ type running struct {
 	checks map[*check]moment
 	// standing has the steps that sagas would undo. The old rules do not fill it.
 	standing map[*standingStep]moment
+	// completed has the steps of sagas that have succeeded, by [standingStep].born.
+	completed map[moment]history.StepToCheck
 	// effects counts what may be in force; see [Orchestration.countEffect].
 	effects int
+	// settledDoubt is true once a call with an unknown outcome has left that count.
+	settledDoubt bool
 	// halfDone has the named changes of critical sections that have failed, by entity. A saga may still undo them.
 	halfDone map[history.InstanceID][]*check
 	// failed is true once the error of the run is final.

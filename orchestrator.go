@@ -108,11 +108,14 @@ func (d orchestrator) program(r *Registry, fn function[*Orchestration]) engine.P
 		if err != nil {
 			o.nameStandingSteps()
 		}
+		if o.root.err != nil && errors.Is(err, ErrCanceled) {
+			o.nameCompletedSteps()
+		}
 		if err = o.withChecks(o.withCause(o.root, err), 0); err != nil {
 			if o.scope.err != nil && errors.Is(err, ErrCanceled) && !o.hasFailedCleanup(err) {
 				h.EndAsCanceled()
 			}
-			if o.effects == 0 && !o.hasOldRules() {
+			if o.failsWithoutEffect(err) {
 				h.Checklist().NoteNothingLeft()
 			}
 			return nil, FailureOf(o.codec, err)

@@ -230,6 +230,8 @@ func (s *Saga) Undo(o *Orchestration, step Awaitable) error {
 // undone, it continues with the others and joins a *[CompensationError] to *err. The
 // status also names the step, even if the run completes. Compensate undoes nothing if
 // the orchestration continues as new, or is terminated.
+//
+// The steps of a saga that has succeeded stay in force. If the run later ends as canceled, its status names them.
 func (s *Saga) Compensate(o *Orchestration, err *error) {
 	// In a deferred function of the user, recover returns nil, and the panic goes on after
 	// that function. It also returns nil while the execution is unloaded.
@@ -257,7 +259,7 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 		if *err == nil && len(s.steps) > 0 {
 			s.noteSuccess(o)
 		}
-		releaseSteps(s.steps...)
+		s.complete(o)
 		return
 	}
 	if len(s.steps) == 0 {
@@ -348,6 +350,7 @@ func (s *Saga) compensate(o *Orchestration) error {
 		defer func() { b.undoes-- }()
 		s.stopWork(o)
 		s.nameLateSuccesses(o)
+		s.coverCompleted(o)
 	}
 	if s.undoing > 0 {
 		o.wait(func() bool { return s.undoing == 0 })

@@ -67,6 +67,7 @@ func TestGoldenNotesOfEvents(t *testing.T) {
 		"a2bb18370100dc0032c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c29090c2c090c3":                                               {Unseen: true},
 		"a2bb18380100dc0033c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c29090c2c090c202":                                             {SinceTry: 2},
 		"a2bb18410100dc0034c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c29090c2c090c20094c3a47265646f05c3":                           {Adoption: &Adoption{Rewinds: true, Undone: RedoUndone, Slots: 5, OnlyAside: true}},
+		"a2bb183a0100dc0035c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c2c200c29090c2c090c200c0c3":                                         {LeftNothing: true},
 		"a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174":                                                                                                                       {Timer: "t"},
 	} {
 		e := Event{Extra: note.Extra()}

@@ -109,18 +109,17 @@ type Effects struct {
 	// Ended is set if the execution ended.
 	Ended bool
 
-	ending     map[history.InstanceID]bool // see [Effects.endingChildren]
-	again      *kept                       // what the instance has kept of the decision that is carried out
-	askedBytes int                         // see [maxAskedBytes]
-	heldBytes  int                         // see [littleHeldBytes]
-	onlyQueued bool                        // that of the turn
-	// leftNothing is [history.Note].LeftNothing for the parent.
-	leftNothing bool
-	resumed    bool                        // the decisions are from before a rewind or a fork
-	retries    []history.CodeRetry         // they tell which children are further tries
-	since      time.Time                   // for the rows of steps; see waitsince.go
-	lone       lonePlan
-	kept       *keptSearch // nil until the turn needs it
+	ending      map[history.InstanceID]bool // see [Effects.endingChildren]
+	again       *kept                       // what the instance has kept of the decision that is carried out
+	askedBytes  int                         // see [maxAskedBytes]
+	heldBytes   int                         // see [littleHeldBytes]
+	onlyQueued  bool                        // that of the turn
+	leftNothing bool                        // that of the note for the parent
+	resumed     bool                        // the decisions are from before a rewind or a fork
+	retries     []history.CodeRetry         // they tell which children are further tries
+	since       time.Time                   // for the rows of steps; see waitsince.go
+	lone        lonePlan
+	kept        *keptSearch // nil until the turn needs it
 
 	otherReplies []history.PlannedStep // the first that differ from those before a rewind
 }
