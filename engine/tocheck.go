@@ -32,10 +32,11 @@ func (cl *Checklist) AskForCheck(step history.StepToCheck) (withdraw func()) {
 }
 
 // NoteNothingLeft says that the code is about to fail, and that none of its effects is in force. After a rewind, the code
-// cannot know that, because the history may have lost steps.
+// cannot know that, because the history may have lost steps. Nor does a run that has exceeded a limit decide its own end.
 func (cl *Checklist) NoteNothingLeft() {
 	x := cl.x
-	cl.leftNothing = !x.started.Detached() && x.lastRewind.Number == 0 && x.rules.level >= history.LeftNothingLevel
+	cl.leftNothing = !x.started.Detached() && x.lastRewind.Number == 0 && x.overrun.told == nil && x.overrun.recorded == nil &&
+		x.rules.level >= history.LeftNothingLevel
 }
 
 // InCallback reports whether the function that has called into this module was itself called by this module, like that of
