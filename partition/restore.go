@@ -112,9 +112,3 @@ func ReadRestoration(r Reader, partition uint32) (Restoration, error) {
 func RestoredRow(partition uint32, at time.Time) (key, value []byte) {
 	return Restoration{at, at}.Row(partition)
 }
-
-// ReadRestored returns when the partition was restored from a backup, or zero.
-func ReadRestored(r Reader, partition uint32) (time.Time, error) {
-	restoration, err := ReadRestoration(r, partition)
-	return restoration.At, err
-}
