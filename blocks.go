@@ -75,11 +75,11 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 		works := func() bool {
 			return s.err == nil && (s.worksFor(s) || s.finishing.servesInBackground && s.hasServer(s, atWork))
 		}
-		served := s.hasServer(s, atWork) && works()
+		worked := works()
 		if !r.letFinish(s, works) && ended != errReturned {
 			ended = tooSlow(s.born)
 		}
-		if next, ok := errors.AsType[*continuation](searchable(err)); ok && served {
+		if next, ok := errors.AsType[*continuation](searchable(err)); ok && worked {
 			next.refresh()
 		}
 	}

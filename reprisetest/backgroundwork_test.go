@@ -78,3 +78,62 @@ func TestWorkOnAMessageInTheBackgroundIsNamedIfItIsCutOff(t *testing.T) {
 		}
 	})
 }
+
+// The coroutine that changes the state is not the one that has taken the message, or it is waiting for another.
+func TestNextInputHasAllWorkThatFinishes(t *testing.T) {
+	type loan struct{ Month, Cents int }
+	month, repaid := reprise.NewOrchestrator[*loan, int]("month"), reprise.NewEvent[int]("repaid")
+	record := reprise.NewActivity[string, reprise.None]("record")
+	book := func(o *reprise.Orchestration, l *loan, cents int) {
+		if _, err := record.Call(o, "payment"); err == nil {
+			l.Cents -= cents
+		}
+	}
+	for name, begin := range map[string]func(*reprise.Orchestration, *loan){
+		"handed to a coroutine": func(o *reprise.Orchestration, l *loan) {
+			if cents, err := repaid.Await(o); err == nil {
+				o.Go(func(o *reprise.Orchestration) { book(o, l, cents) })
+			}
+		},
+		"waiting in the background": func(o *reprise.Orchestration, l *loan) {
+			ready := false
+			o.Go(func(o *reprise.Orchestration) {
+				_, err := record.Call(o, "load")
+				ready = err == nil
+			})
+			o.Background(func(o *reprise.Orchestration) {
+				if cents, err := repaid.Await(o); err == nil && o.WaitUntil(func() bool { return ready }) == nil {
+					book(o, l, cents)
+				}
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				r := reprise.NewRegistry()
+				reprise.Bind(r, record, reprise.NoOutput(func(context.Context, string) error {
+					time.Sleep(3 * time.Second) // simulated; it outlasts the month
+					return nil
+				}))
+				reprise.Bind(r, month, func(o *reprise.Orchestration, l *loan) (int, error) {
+					if l.Month > 0 {
+						return l.Cents, nil
+					}
+					begin(o, l)
+					if err := o.Sleep(2 * time.Second); err != nil {
+						return 0, err
+					}
+					l.Month++
+					return 0, month.ContinueAsNew(o, l)
+				})
+				c := start(t, r).Client()
+				run, err := client.Run(t.Context(), c, month, &loan{Cents: 1000})
+				mustSucceed(t, err)
+				mustSucceed(t, client.Raise(t.Context(), c, run.ID(), repaid, 100))
+				if left, err := run.Result(t.Context()); left != 900 || err != nil {
+					t.Errorf("%d cents are left, %v; want 900", left, err)
+				}
+			})
+		})
+	}
+}
