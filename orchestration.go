@@ -72,7 +72,7 @@ type running struct {
 	checks map[*check]moment
 	// standing has the steps that sagas would undo. The old rules do not fill it.
 	standing map[*standingStep]moment
-	// completed has the steps of sagas that have succeeded, by [standingStep].born.
+	// completed has the steps of sagas that have succeeded despite a cancellation, by [standingStep].born.
 	completed map[moment]history.StepToCheck
 	// effects counts what may be in force; see [Orchestration.countEffect].
 	effects int

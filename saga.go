@@ -28,7 +28,7 @@ import (
 //	}
 type Saga struct {
 	// Grace limits the wait of an undo for a step whose function or request runs on after a cancellation or a timeout.
-	// 0 means that of the registry; see [WithGrace]. Set it before the first step.
+	// 0 means that of the registry; see [WithGrace]. A request gets at most 30 seconds. Set it before the first step.
 	Grace time.Duration
 	// OwnKeys says that steps give services a key of their own, such as the order number, and not [AttemptInfo].Key.
 	// A rewind or a fork then refuses to redo them: the service would take that for a duplicate, and do nothing.

@@ -191,36 +191,30 @@ func TestCancellationCutsTheWorkOfAnEvent(t *testing.T) {
 	})
 }
 
-func TestCancellationAfterASagaHasSucceeded(t *testing.T) {
-	const stands, now = `activity "quick" may not have been undone`, "Canceled 1s canceled"
+func TestSagaThatSucceedsDespiteACancellation(t *testing.T) {
+	const stands = `activity "quick" may not have been undone activity "stubborn" may not have been undone`
+	const now, later = "Canceled 1s canceled", "Canceled 10s canceled"
+	ships := inSaga(func(o *orch, s *reprise.Saga) error {
+		return errorOf(reprise.Step(o, s, Stubborn, Undo, "ship").Await(o))
+	})
 	tell(t, map[string]story{
-		"in a helper": {inTurn(paid, sleepsADay), cancels, now, "pay", stands},
-		"in a scope":  {inTurn(func(o *orch) error { return o.Scope(paid) }, sleepsADay), cancels, now, "pay", stands},
-		"in its last step": {inTurn(inSaga(func(o *orch, s *reprise.Saga) error {
-			return errorOf(reprise.Step(o, s, Stubborn, Undo, "ship").Await(o))
-		}), sleepsADay), cancels, "Canceled 10s canceled", "pay ship", stands + ` activity "stubborn" may not have been undone`},
-		"inside another saga": {inSaga(func(o *orch, _ *reprise.Saga) error { return inTurn(paid, sleepsADay)(o) }), cancels, now, "pay pay -pay", stands},
-		"before it continues": {inSaga(func(o *orch, _ *reprise.Saga) error {
-			Unbound.Start(o, "", reprise.NoEffect())
-			return Story.ContinueAsNew(o, 1)
-		}),
-			cancels, now, "pay", stands},
-		"a declined step": {inTurn(inSaga(func(o *orch, s *reprise.Saga) error {
-			_, _ = reprise.Step(o, s, Declining, Undo, "ship").Await(o)
-			return nil
-		}), sleepsADay), func(t *testing.T, c *client.Client) { time.Sleep(time.Minute); cancels(t, c) }, "Canceled 1m1s canceled", "pay", stands},
+		"in a helper":           {inTurn(ships, sleepsADay), cancels, later, "pay ship", stands},
+		"in a scope":            {inTurn(func(o *orch) error { return o.Scope(ships) }, sleepsADay), cancels, later, "pay ship", stands},
+		"inside another saga":   {inSaga(func(o *orch, _ *reprise.Saga) error { return inTurn(ships, sleepsADay)(o) }), cancels, later, "pay pay ship -pay", stands},
+		"after an earlier saga": {inTurn(paid, ships, sleepsADay), cancels, later, "pay pay ship", stands},
 
-		"the run completes": {func(o *orch) error { _ = inTurn(paid, sleepsADay)(o); return nil }, cancels, "Completed 1s", "pay", ""},
-		"it is a cleanup":   {func(o *orch) error { return errors.Join(sleepsADay(o), o.Shielded(paid)) }, cancels, now, "pay", ""},
+		"a subscription ends between two rounds": {inTurn(paid, paid, sleepsADay), cancels, now, "pay pay", ""},
+		"the run completes":                      {func(o *orch) error { _ = inTurn(ships, sleepsADay)(o); return nil }, cancels, "Completed 10s", "pay ship", ""},
+		"it is a cleanup":                        {func(o *orch) error { return errors.Join(sleepsADay(o), o.Shielded(paid)) }, cancels, now, "pay", ""},
 		"OnFailure undoes it": {func(o *orch) (err error) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
-			if err := paid(o); err != nil {
+			if err := ships(o); err != nil {
 				return err
 			}
 			saga.OnFailure(o, "payment", func(o *orch) error { return errorOf(Undo.Call(o, "pay")) })
 			return sleepsADay(o)
-		}, cancels, now, "pay -pay", ""},
+		}, cancels, later, "pay ship -pay", ""},
 	})
 }
 

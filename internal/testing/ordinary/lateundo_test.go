@@ -62,7 +62,7 @@ func TestUndoFailsInACoroutine(t *testing.T) {
 		},
 		"after a continue-as-new that is canceled": {
 			code: shipsAfter(time.Second/2, continues), meanwhile: cancels,
-			end: "Failed 11s canceled+declined", effects: done, toCheck: named + " " + named, // "pay" stands, too
+			end: "Failed 11s canceled+declined", effects: done, toCheck: named,
 		},
 	})
 }

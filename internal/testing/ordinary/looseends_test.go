@@ -193,9 +193,8 @@ func TestSagaThatMissedTheError(t *testing.T) {
 		}, end: "Failed 20s declined", effects: "pay"},
 		"a helper has outlasted its timeout": {code: func(o *orch) error {
 			waits := func(o *orch) error { return errorOf(reprise.WithTimeout(o, time.Second/2, Approved.Receive(o))) }
-			_ = o.Scope(func(o *orch) error { return errors.Join(succeeds(waits)(o), o.Sleep(day)) })
-			return nil
-		}, meanwhile: cancels, end: "Completed 1s", effects: "pay"},
+			return errors.Join(succeeds(waits)(o), o.Sleep(day))
+		}, meanwhile: cancels, end: "Canceled 1s canceled", effects: "pay"},
 	})
 	t.Run("of the run", func(t *testing.T) {
 		simulated(t, func(t *testing.T, r *registry) {
