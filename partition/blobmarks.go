@@ -50,7 +50,7 @@ func (e EntryBlobs) Add(key, value []byte, sets bool) {
 	switch t := TableOf(key); {
 	case t == rows.TableBlobMarks: // a name in a packed row, or across two pieces
 		named.find(key)
-	case !sets || t == rows.TableBlobPieces:
+	case !sets || t == rows.TableBlobPieces || isBlobRecord(key):
 	case t == rows.TableBlobs:
 		named.find(value)
 	default:

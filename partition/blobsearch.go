@@ -28,6 +28,9 @@ func (s *BlobSearch) Skip(key []byte) []byte {
 
 // Add searches a row. It takes any for a piece: at worst, it finds an ID that is none.
 func (s *BlobSearch) Add(key, value []byte) (err error) {
+	if isBlobRecord(key) {
+		return nil
+	}
 	if TableOf(key) == TableHistory {
 		if value, err = rows.Unpack(value); err != nil {
 			return fmt.Errorf("search %s: %w", Describe(key, nil), err)
@@ -43,6 +46,16 @@ func (s *BlobSearch) Add(key, value []byte) (err error) {
 	s.find(s.seams.Before(value[min(len(value), rows.PieceHeader):]))
 	s.find(value)
 	return nil
+}
+
+// isBlobRecord reports whether a row is the record of a blob. That names no other blob, even if the token of its writer
+// has one in the ID of the run.
+func isBlobRecord(key []byte) bool {
+	if TableOf(key) != rows.TableBlobs {
+		return false
+	}
+	_, rest, err := parseBlobKey(key)
+	return err == nil && len(rest) == 0
 }
 
 func (s *BlobSearch) find(data []byte) {

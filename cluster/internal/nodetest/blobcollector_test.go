@@ -48,6 +48,19 @@ func TestPurgeLeavesNoByteOfABlob(t *testing.T) {
 	})
 }
 
+// The record of a blob has the token of its writer, and so the ID of that run.
+func TestTheWriterOfABlobKeepsNoOther(t *testing.T) {
+	inGallery(t, func(t *testing.T, g *gallery) {
+		p, original := photo{Motif: "thumbnail"}, g.upload([]byte("original"))
+		thumbnail := g.developed(string(original), p)
+		g.stash("kept", thumbnail)
+		g.purge(history.InstanceID(original))
+		g.collect()
+		g.wantBlob(original, nil)
+		g.wantBlob(thumbnail, p.content())
+	})
+}
+
 var (
 	album = reprise.NewEntity[bool]("album")
 	leaf  = reprise.NewOperation[reprise.None, reprise.None](album, "leaf")
