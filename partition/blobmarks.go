@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -41,28 +40,42 @@ func parseBlobMark(key []byte) (BlobMark, error) {
 	return BlobMark{binary.BigEndian.Uint64(cut), history.NewBlobID(history.Slot(binary.BigEndian.Uint16(id)), [14]byte(id[2:]))}, nil
 }
 
-// EntryBlobs are the blobs that the writes of an entry name.
-type EntryBlobs map[history.BlobID]bool
+// BlobMarker makes the marks for the writes of an entry.
+type BlobMarker struct {
+	Partition uint32
+	Cut       uint64
+	Set       func(key, value []byte) // gets the row of each mark
+
+	marked map[history.BlobID]bool
+}
+
+// maxMarked bounds the memory of a marker. Beyond that, it may write a mark twice.
+const maxMarked = 1 << 15
 
 // Add searches a write, which either sets a row or deletes.
-func (e EntryBlobs) Add(key, value []byte, sets bool) {
-	named := BlobSearch{Found: e}
+func (m *BlobMarker) Add(key, value []byte, sets bool) {
 	switch t := TableOf(key); {
 	case t == rows.TableBlobMarks: // a name in a packed row, or across two pieces
-		named.find(key)
+		m.mark(key)
 	case !sets || t == rows.TableBlobPieces || isBlobRecord(key):
 	case t == rows.TableBlobs:
-		named.find(value)
+		m.mark(value)
 	default:
-		named.find(key)
-		named.find(value)
+		m.mark(key)
+		m.mark(value)
 	}
 }
 
-// Mark calls set with the rows of their marks.
-func (e EntryBlobs) Mark(partition uint32, cut uint64, set func(key, value []byte)) {
-	for _, id := range slices.Sorted(maps.Keys(e)) {
-		set(BlobMark{cut, id}.key(partition), rows.EmptyValue)
+func (m *BlobMarker) mark(data []byte) {
+	for _, id := range history.BlobsIn(data) {
+		if m.marked[id] {
+			continue
+		}
+		if m.marked == nil || len(m.marked) == maxMarked {
+			m.marked = make(map[history.BlobID]bool)
+		}
+		m.marked[id] = true
+		m.Set(BlobMark{m.Cut, id}.key(m.Partition), rows.EmptyValue)
 	}
 }
 

@@ -131,17 +131,21 @@ func TestBlobsAreKeptUntilAFailureIsCounted(t *testing.T) {
 // entryStore also searches its writes as those of an entry.
 type entryStore struct {
 	*rows.Draft
-	named EntryBlobs
+	named BlobMarker
+}
+
+// newEntryStore returns one whose marks are after cut 3.
+func newEntryStore() *entryStore {
+	d := rows.NewDraft(noRows{})
+	return &entryStore{d, BlobMarker{Partition: 1, Cut: 3, Set: d.Set}}
 }
 
 func (s *entryStore) Set(key, value []byte)        { s.Draft.Set(key, value); s.named.Add(key, value, true) }
 func (s *entryStore) WriteAhead(key, value []byte) { s.Set(key, value) }
 func (s *entryStore) Delete(key []byte)            { s.Draft.Delete(key); s.named.Add(key, nil, false) }
 
-// marks returns those that the entry gets after cut 3.
 func (s *entryStore) marks(t *testing.T) []BlobMark {
 	t.Helper()
-	s.named.Mark(1, 3, s.Draft.Set)
 	all, err := ListBlobMarks(s, 1, BlobMark{})
 	if err != nil {
 		t.Fatal(err)
@@ -151,7 +155,7 @@ func (s *entryStore) marks(t *testing.T) []BlobMark {
 
 // Otherwise the collector would keep a blob alive by its own writes.
 func TestOnlyANameGetsAMark(t *testing.T) {
-	s := &entryStore{rows.NewDraft(noRows{}), EntryBlobs{}}
+	s := newEntryStore()
 	putPiece(t, s, history.BlobPiece{Data: []byte(someBlob.ID), Last: true})
 	DeleteBlobMark(s, 1, BlobMark{2, someBlob.ID})
 	s.Delete(rows.Key(NewAddress(1, "orders", history.InstanceID(someBlob.ID)), TableInstances, 0))
@@ -184,7 +188,7 @@ func TestBlobsAreFoundAndMarkedInEveryFormOfARow(t *testing.T) {
 	key := func() []byte { return historyKey(NewAddress(1, "orders", "a"), "e", 0) }
 	want := func(what string, write func(Store)) {
 		t.Helper()
-		s := &entryStore{rows.NewDraft(noRows{}), EntryBlobs{}}
+		s := newEntryStore()
 		write(s)
 		if got := s.marks(t); !slices.Equal(got, []BlobMark{{3, someBlob.ID}}) {
 			t.Errorf("%s: marked %v", what, got)

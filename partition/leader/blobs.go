@@ -123,11 +123,17 @@ func (b Blobs) Name(ctx context.Context, req api.NameBlobsRequest) error {
 
 // markBlobs adds a [partition.BlobMark] for each name in an entry that is complete. All writes of a leader pass here.
 // Without a name, that costs one fast pass over their bytes.
+//
+// The limits of a turn do not count marks. If these do not fit, they go ahead in an entry of their own. That fits,
+// because a mark is shorter than a name.
 func (b *base) markBlobs(e *entry) error {
 	if !history.MayNameBlobs(e.Batch.Repr()) || b.cfg.formatLevel() < history.BlobLevel {
 		return nil
 	}
-	named := partition.EntryBlobs{}
+	marks := &entry{}
+	named := partition.BlobMarker{Partition: b.cfg.Partition, Cut: b.cut, Set: func(key, value []byte) {
+		_ = marks.Batch.Set(key, value, nil) // into memory; cannot fail
+	}}
 	for r := e.Batch.Reader(); len(r) > 0; {
 		kind, key, value, _, err := r.Next()
 		if err != nil {
@@ -135,8 +141,10 @@ func (b *base) markBlobs(e *entry) error {
 		}
 		named.Add(key, value, kind == pebble.InternalKeyKindSet)
 	}
-	named.Mark(b.cfg.Partition, b.cut, func(key, value []byte) { _ = e.Batch.Set(key, value, nil) }) // into memory; cannot fail
-	return nil
+	if allowed := b.cfg.MaxEntryBytes; allowed > 0 && !marks.Batch.Empty() && e.size()+marks.size() > allowed {
+		return b.send(marks)
+	}
+	return e.Batch.Apply(&marks.Batch, nil)
 }
 
 // MarksRequest asks for the page behind a mark.

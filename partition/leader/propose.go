@@ -113,9 +113,10 @@ func (b *base) proposeAhead() error {
 }
 
 func (b *base) send(e *entry) error {
+	marking := b.markBlobs(e) // may send another entry first
 	// The entry is in flight even if the log refuses it: failWaiting finds its callers there.
 	b.inFlight = append(b.inFlight, e)
-	if err := cmp.Or(b.failure(), b.markBlobs(e), b.checkSize(e)); err != nil {
+	if err := cmp.Or(b.failure(), marking, b.checkSize(e)); err != nil {
 		return err
 	}
 	repr := e.Batch.Repr()
