@@ -224,6 +224,11 @@ func (dl *delivery) deliverEnd(in *loadedInstance, sent *partition.OutboxMessage
 			return err
 		}
 		if child != nil && child.Execution == sent.FromExecution {
+			if !dl.knowsAllOf(in) {
+				if err := doubtChild(&m.Event); err != nil {
+					return err
+				}
+			}
 			return dl.instances.post(in, m)
 		}
 	}
@@ -240,6 +245,20 @@ func (dl *delivery) deliverEnd(in *loadedInstance, sent *partition.OutboxMessage
 	}
 	dl.discardRecorded(m)
 	return nil
+}
+
+// doubtChild takes from the outcome of a child its claim that there is nothing to undo. If the parent is from a backup, the
+// old cluster may have run another child for the same step.
+func doubtChild(outcome *history.Event) error {
+	if b, ok := outcome.Body.(*history.SubOrchestrationInstanceFailed); ok && b.Failure.NotBegun() && b.Failure.OutcomeUnclear() {
+		outcome.Body = &history.SubOrchestrationInstanceFailed{TaskID: b.TaskID, Failure: b.Failure.AsBegun()}
+	}
+	note, err := outcome.Note()
+	if note.LeftNothing {
+		note.LeftNothing = false
+		outcome.Extra = note.Extra()
+	}
+	return err
 }
 
 // deliverReply tells a caller how an operation of an entity ended, if the caller still waits
