@@ -6,7 +6,7 @@ import "errors"
 // Each call and each message counts as an effect from its start, unless it is part of an undo. Only certainty takes it
 // off the count, so a case that is missed here leaves the parent in doubt.
 
-// countEffect is called when the code begins a call or sends a message. It reports whether that counts.
+// countEffect is called when the code begins a call, sends a message or publishes an item. It reports whether that counts.
 func (o *Orchestration) countEffect() bool {
 	if o.hasOldRules() || o.here().scope.inUndo() {
 		return false

@@ -112,6 +112,7 @@ func (s Stream[T]) Publish(o *Orchestration, item T) error {
 	if !o.h.KeptSteps().MayRepeat() || !o.h.RepeatsItem(p, comparerOf(o, reflect.TypeFor[T]())) {
 		o.h.Publish(p)
 	}
+	o.countEffect()
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package ordinary
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -31,6 +32,7 @@ func inTurn(all ...func(*orch) error) func(*orch) error {
 // The parent is canceled after a minute. Its undo of the child is "-child".
 func TestParentUndoesAChildOnlyInDoubt(t *testing.T) {
 	child, inner := reprise.NewOrchestrator[int, none]("child"), reprise.NewOrchestrator[int, none]("inner")
+	list := reprise.NewActivity[int, reprise.Page[string, int]]("list", reprise.NoEffect())
 	pays := inSaga(func(o *orch, _ *reprise.Saga) error { return sleepsADay(o) })
 	calls := func(a reprise.Activity[string, none], opts ...reprise.ActivityOption) func(*orch) error {
 		return func(o *orch) error { return errorOf(a.Call(o, "x", opts...)) }
@@ -80,6 +82,10 @@ func TestParentUndoesAChildOnlyInDoubt(t *testing.T) {
 		"it has sent a signal": {code: inTurn(func(o *orch) error {
 			return reprise.NewOperation[int, none](reprise.NewEntity[int]("purse"), "deposit").Signal(o, purse, 1)
 		}, sleepsADay), effects: "-child"},
+		"it has published an item": {code: inTurn(func(o *orch) error { return reprise.NewStream[int]("news").Publish(o, 1) }, sleepsADay),
+			effects: "-child"},
+		"an item of its batch stands": {code: func(o *orch) error { return errorOf(reprise.Batch(o, list, Quick, reprise.Limit(1))) },
+			effects: "x -child"},
 		"it has started a detached run": {code: inTurn(func(o *orch) error { return errorOf(inner.StartDetached(o, 0)) }, sleepsADay),
 			inner: sleepsADay, effects: "-child"},
 		"it has started a run with an event": {code: inTurn(func(o *orch) error {
@@ -100,6 +106,9 @@ func TestParentUndoesAChildOnlyInDoubt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulated(t, func(t *testing.T, r *registry) {
 				effects, ping := bindStory(r), reprise.NewQuery[none, none]("ping")
+				reprise.Bind(r, list, func(ctx context.Context, page int) (reprise.Page[string, int], error) {
+					return reprise.Page[string, int]{Items: []string{"x"}, Next: 1}, spend(ctx, time.Duration(page)*day)
+				})
 				reprise.Bind(r, inner, func(o *orch, _ int) (none, error) { return none{}, s.inner(o) })
 				reprise.Bind(r, child, func(o *orch, round int) (none, error) {
 					if round > 0 {
@@ -265,5 +274,39 @@ func TestParentUndoesAChildThatWasRewound(t *testing.T) {
 		must(t, h.Cancel(t.Context()))
 		time.Sleep(time.Hour)
 		expect(t, describe(c, "a"), w.effects.all(), "[pay:A refund:A]")
+	})
+}
+
+// The child has undone its own step, so the parent has not undone the child. A rewind must still redo that step.
+func TestRewindRedoesAChildThatHasLeftNothing(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		w := newOutage(r, asActivity)
+		child := orchestrator(r, "child", func(o *orch, in string) (_ none, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			if _, err := reprise.Step(o, &saga, w.steps["pay"], w.refund, in).Await(o); err != nil {
+				return none{}, err
+			}
+			return Approved.Await(o)
+		})
+		order := orchestrator(r, "order", func(o *orch, _ none) (_ none, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			if _, err := reprise.Step(o, &saga, child.With(reprise.ChildID("child")), w.refund, "A").Await(o); err != nil {
+				return none{}, err
+			}
+			return none{}, w.do(o, "mail:done")
+		})
+		c := start(t, r)
+		h := run(t, c, order, "a", none{})
+		time.Sleep(time.Minute)
+		must(t, h.Cancel(t.Context()))
+		time.Sleep(time.Hour)
+		expect(t, describe(c, "a"), w.effects.all(), "[pay:A refund:A]")
+		must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Undone: history.RedoUndone.AllowRepeats()}))
+		time.Sleep(10 * time.Second)
+		raise(t, c, "child", Approved, none{})
+		time.Sleep(time.Hour)
+		expect(t, describe(c, "a"), w.effects.all(), "[pay:A refund:A pay:A mail:done]")
 	})
 }
