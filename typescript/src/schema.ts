@@ -1,7 +1,6 @@
 // Values on their way to and from JSON. A value reaches code whole, or not at all.
 import { isDeepStrictEqual, types } from "node:util";
 import { same, varies } from "./stability.ts";
-import { withBestMembers } from "./unions.ts";
 
 /** The part of [Standard Schema](https://standardschema.dev) that this package uses. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -221,7 +220,7 @@ export class Codec<S extends MaybeSchema> {
   }
 
   #validate(schema: Schema, raw: unknown): Verdict<unknown> {
-    const verdict = withBestMembers(schema, () => schema["~standard"].validate(raw));
+    const verdict = schema["~standard"].validate(raw);
     if (!("then" in verdict)) return verdict;
     verdict.then(undefined, () => undefined); // the error below replaces its outcome
     throw new TypeError(`the schema of ${this.#what} validates asynchronously, or has thrown; use one that returns at once`);

@@ -124,34 +124,3 @@ test("a message needs a known field, even if all have defaults", () => {
   const renaming = z.object({ amount: z.number() }).transform(({ amount }) => ({ cents: amount }));
   assert.deepEqual(dataOf(renaming).decode({ amount: 5, webhook: "w1" }), { cents: 5 });
 });
-
-test("a union takes the member that names the most fields", () => {
-  const plain = z.object({ id: z.number() });
-  const union = z.union([plain, z.null(), plain.extend({ gift: z.string() }), plain.extend({ at: z.coerce.date() })]);
-  const tree: z.ZodType = z.lazy(() => z.union([plain, plain.extend({ next: tree })]));
-  const gift = { id: 1, gift: "a card" };
-  const cases: [Schema, unknown][] = [
-    [union, gift], [union, { id: 1 }], [union, { id: 1, at: new Date(0) }],
-    [z.object({ lines: z.array(union).optional(), byName: z.record(z.string(), union) }), { lines: [gift, null], byName: { a: gift } }],
-    [z.union([z.object({ line: plain }), z.object({ line: union })]), { line: gift }],
-    [z.union([z.array(plain), z.array(union)]), [gift]],
-    [z.discriminatedUnion("kind", [z.object({ kind: z.literal("a"), pair: z.tuple([union]) })]), { kind: "a", pair: [gift] }],
-    [z.union([plain.partial(), z.object({ gift: z.string() })]), { gift: "a card" }],
-    [tree, { id: 1, next: { id: 2, next: { id: 3 } } }],
-  ];
-  for (const [schema, value] of cases) {
-    const [input, output] = [inputOf(schema), outputOf(schema)];
-    assert.deepEqual(output.decodeOwn(JSON.parse(output.trim(output.stringify(value)) ?? "")), value);
-    assert.deepEqual(input.decode(input.embed(value)), value);
-  }
-  assert.deepEqual(new ExternalEvent("e", { data: union }).data.decode({ ...gift, webhook: "w1" }), gift);
-  assert.equal(outputOf(union).trim('{"id":1,"gift":"a card","usage":5}'), '{"id":1,"gift":"a card"}');
-  assert.throws(() => inputOf(union.refine((line) => !line || !("gift" in line), "no gifts")).decode(gift), /no gifts/);
-  const known = z.union([z.object({ at: z.coerce.date() }), z.looseObject({})]);
-  assert.deepEqual(outputOf(known).decode({ at: 0, usage: 5 }), { at: new Date(0) });
-  const early = inputOf(z.array(z.lazy(() => late)));
-  assert.deepEqual(early.decode([]), []);
-  const late = z.union([plain, plain.extend({ gift: z.string() })]);
-  assert.deepEqual(early.decode([gift]), [gift]);
-  assert.deepEqual(union.parse(gift), { id: 1 }); // other users of the schema see no change
-});
