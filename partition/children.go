@@ -335,11 +335,6 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 	fx.Sent = append(fx.Sent, m)
 }
 
-// hasNoPast reports whether no earlier execution can have acted for the same step of the parent.
-func (r *Record) hasNoPast() bool {
-	return r.InFirstExecution() && len(r.Restarts) == 0 && !r.WasUnclear && !r.FollowsUnclear
-}
-
 // outcomeSignal is the operation that tells an entity how an orchestration ended that it has started.
 func outcomeSignal(operation string, o history.Outcome, t history.Trace) *history.EntityOperationSignaled {
 	input, err := json.Marshal(o)

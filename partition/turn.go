@@ -373,7 +373,9 @@ func carryOut(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effect
 		if err != nil {
 			return err
 		}
-		fx.Ended, fx.onlyQueued, fx.leftNothing = true, t.OnlyQueued, note.LeftNothing && !t.Restored && r.hasNoPast()
+		// An execution that the code does not know may have acted for the same step of the parent.
+		hasPast := t.Restored || !r.InFirstExecution() || len(r.Restarts) > 0 || r.WasUnclear || r.FollowsUnclear
+		fx.Ended, fx.onlyQueued, fx.leftNothing = true, t.OnlyQueued, note.LeftNothing && !hasPast
 		notePendingStrays(a, r, t)
 		tellParent(a, r, body, fx)
 	}
