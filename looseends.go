@@ -222,14 +222,14 @@ func (r *running) nameStandingSteps() {
 // complete releases the steps of a saga that has succeeded. If the run was canceled before, it remembers those that are in
 // force: whoever canceled it has expected their undo. Those of a cleanup are meant to outlast a cancellation.
 func (s *Saga) complete(o *Orchestration) {
-	expected := o.root.err == nil || o.branch().scope.cleansUp()
+	meantToStay := o.root.err == nil || o.branch().scope.cleansUp()
 	for _, step := range s.steps {
 		standing, f := step.inForce, step.future
 		if standing == nil || o.standing[standing] == 0 && !o.hasOldRules() {
 			continue
 		}
 		standing.release()
-		if o.hasOldRules() || expected || f != nil && (!f.done || f.noEffect || f.check != nil) {
+		if o.hasOldRules() || meantToStay || f != nil && (!f.done || f.noEffect || f.check != nil) {
 			continue
 		}
 		named := history.StepToCheck{Step: step.what, TaskID: history.NoID}

@@ -92,7 +92,7 @@ func TestNoResultThatCannotBeEncodedLeadsToAFallback(t *testing.T) {
 				c := mayPark(startInWorker)(t, r).Client()
 				run, err := client.Run(t.Context(), c, order, 1)
 				succeeds(t, err)
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // simulated; time for retries that must not come
 				if in, err := run.Status(t.Context()); err != nil || len(in.Causes) != 1 || in.Causes[0].Code != "unencoded" || calls.Load() != 1 {
 					t.Errorf("after %d calls that return a %T, it waits for %v, %v", calls.Load(), result, in.Causes, err)
 				}

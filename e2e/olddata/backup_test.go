@@ -39,7 +39,7 @@ func TestBackupOfEveryRelease(t *testing.T) {
 				_, facts := unpack(t, file)
 				c := &oldCluster{&testCluster{t: t, disk: vfs.NewMem(), shop: &Shop{Name: "new", Packed: make(chan struct{})}}, facts, r.FormatLevel}
 				defer c.stop()
-				time.Sleep(time.Until(facts.Killed.Add(Delay / 4)))
+				time.Sleep(time.Until(facts.Killed.Add(Delay / 4))) // simulated; the stored timers are not due yet
 				to := cluster.RestoreConfig{Name: Nodes[0], Resume: true, DataDir: "/" + Nodes[0], FS: c.disk, Logger: slog.New(slog.DiscardHandler)}
 				_, restored, err := backup.Restore(c.ctx(), place, "", to, nil)
 				check(t, err)

@@ -129,11 +129,11 @@ func TestParentUndoesAChildOnlyInDoubt(t *testing.T) {
 				})
 				n := reprisetest.Start(t, r)
 				h := run(t, n.Client(), Story, "story", 0)
-				if time.Sleep(time.Second); s.meanwhile != nil {
+				if time.Sleep(time.Second); s.meanwhile != nil { // simulated, as in the whole file; the child has begun
 					s.meanwhile(t, n.Client())
 				}
-				time.Sleep(59 * time.Second)
-				_ = h.Cancel(t.Context()) // it may have failed
+				time.Sleep(59 * time.Second) // the minute is over
+				_ = h.Cancel(t.Context())    // it may have failed
 				_, _ = h.Result(within(t, time.Hour))
 				time.Sleep(2 * time.Minute) // for late effects
 				n.Crash()
@@ -153,7 +153,7 @@ func TestCancellationCutsTheWorkOfAnEvent(t *testing.T) {
 		}
 	}
 	beside := func(fn func(*orch)) func(*orch) error { return func(o *orch) error { o.Go(fn); return sleepsADay(o) } }
-	then := func(t *testing.T, c *client.Client) { approves(t, c); time.Sleep(time.Second); cancels(t, c) }
+	then := func(t *testing.T, c *client.Client) { approves(t, c); time.Sleep(time.Second); cancels(t, c) } // the work has begun
 	transfer := func(o *orch) error { return steps(o, "debit", "credit") }
 	waiting := func(o *orch) error { return errorOf(Unbound.Call(o, "")) }
 	const now, later = "Canceled 2s canceled", "Canceled 11s canceled"
@@ -182,7 +182,7 @@ func TestCancellationCutsTheWorkOfAnEvent(t *testing.T) {
 				asked.Reply(none{}, nil)
 				_ = transfer(o)
 			}
-		}), func(t *testing.T, c *client.Client) { pays(t, c); time.Sleep(time.Second); cancels(t, c) },
+		}), func(t *testing.T, c *client.Client) { pays(t, c); time.Sleep(time.Second); cancels(t, c) }, // the work has begun
 			later, "debit", `the work of update "pay" was canceled before it had finished`},
 		"the run fails": {func(o *orch) error { o.Go(loop(transfer)); return failAfter(o, 2*time.Second) }, approves, "Failed 11s declined", "debit", named},
 		"a time limit": {func(o *orch) error { _ = o.Within(2*time.Second, beside(loop(transfer))); return nil },
@@ -238,7 +238,7 @@ func TestDetachedStartWithAnIDInUse(t *testing.T) {
 		})
 		c := start(t, r)
 		get(run(t, c, starter, "a", none{}).Result(t.Context()))(t)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the start reaches the other run
 		var inputs []string
 		for f, err := range c.DroppedEvents(t.Context(), "job") {
 			must(t, err)
@@ -267,12 +267,12 @@ func TestParentUndoesAChildThatWasRewound(t *testing.T) {
 		})
 		c := start(t, r)
 		h := run(t, c, order, "a", none{})
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the child has paid
 		w.repaired.Store(true)
 		must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Guard: &history.Guard{From: "pay"}, Undone: history.Undone("").AllowRepeats()}))
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the rewound child sleeps
 		must(t, h.Cancel(t.Context()))
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // the saga ends
 		expect(t, describe(c, "a"), w.effects.all(), "[pay:A refund:A]")
 	})
 }
@@ -299,14 +299,14 @@ func TestRewindRedoesAChildThatHasLeftNothing(t *testing.T) {
 		})
 		c := start(t, r)
 		h := run(t, c, order, "a", none{})
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the child has paid
 		must(t, h.Cancel(t.Context()))
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // the saga ends
 		expect(t, describe(c, "a"), w.effects.all(), "[pay:A refund:A]")
 		must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Undone: history.RedoUndone.AllowRepeats()}))
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // the child waits again
 		raise(t, c, "child", Approved, none{})
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // the run ends
 		expect(t, describe(c, "a"), w.effects.all(), "[pay:A refund:A pay:A mail:done]")
 	})
 }

@@ -108,7 +108,7 @@ func TestNestedBatchesOfAnEarlierRunDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, ctx := startShelves(t, library, 1, 0, 0), t.Context()
 		w.repair()
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // simulated; the next run begins after the first has ended
 		w.must(w.c.Purge(ctx, "run"))
 		w.must(client.Execute(ctx, w.c, library, 0, client.WithID("run")))
 		if _, err := w.c.RetryBatch(ctx, "run", ""); !errors.Is(err, client.ErrNotFound) {
