@@ -3,6 +3,7 @@ package reprise
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -65,21 +66,25 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 		defer r.h.WindDown()()
 	} else if s.err == nil && !s.isEmpty() {
 		s.finishing = &finishing{err: ended, since: nextMoment(), until: r.h.Now().Add(FinishLimit), admitsAll: true, continues: err != nil}
+		coroutines := s.coroutines() // in the yield, some end and others begin
 		if s.stopMessages(ended); len(s.inner) > 0 {
 			r.h.Yield(uint64(s.born))
 		}
 		s.finishing.admitsAll = false
+		coroutines = append(coroutines, s.coroutines()...)
+		// Only the work on a message may change the next input. Other work is refused at its next step, perhaps in the
+		// middle of a change.
+		changesInput := slices.ContainsFunc(coroutines, func(b *branch) bool { return b.stopped == nil && b.mayGoOn(s) })
 		inBackground := func(home *scope) bool { return home.inBackgroundOf(s) }
 		atWork := func(home *scope) bool { return home.worksFor(s) }
 		s.finishing.servesInBackground = s.hasServer(s, inBackground) && r.h.Rules().Corrected(patches.ServesInBackground)
 		works := func() bool {
 			return s.err == nil && (s.worksFor(s) || s.finishing.servesInBackground && s.hasServer(s, atWork))
 		}
-		worked := works()
 		if !r.letFinish(s, works) && ended != errReturned {
 			ended = tooSlow(s.born)
 		}
-		if next, ok := errors.AsType[*continuation](searchable(err)); ok && worked {
+		if next, ok := errors.AsType[*continuation](searchable(err)); ok && changesInput {
 			next.refresh()
 		}
 	}
@@ -150,6 +155,16 @@ func (s *scope) worksFor(block *scope) bool {
 		}
 	}
 	return false
+}
+
+// coroutines returns the branches that have begun inside the scope, in no order.
+func (s *scope) coroutines() (all []*branch) {
+	for inner := range s.inner {
+		if all = append(all, inner.coroutines()...); inner.branch != nil {
+			all = append(all, inner.branch)
+		}
+	}
+	return all
 }
 
 // hasServer reports whether the scope has a branch that serves the block, and whose own scope meets a condition.

@@ -416,7 +416,7 @@ type continuation struct {
 	shielded bool
 }
 
-// refresh encodes the input again, because work that has finished since may have changed it. The function has returned,
+// refresh encodes the input again, because the work on a message may have changed it since. The function has returned,
 // so an error can only park the run.
 func (c *continuation) refresh() {
 	if c.encode == nil {

@@ -80,7 +80,7 @@ func TestWorkOnAMessageInTheBackgroundIsNamedIfItIsCutOff(t *testing.T) {
 }
 
 // The coroutine that changes the state is not the one that has taken the message, or it is waiting for another.
-func TestNextInputHasAllWorkThatFinishes(t *testing.T) {
+func TestNextInputHasTheWorkOnAMessage(t *testing.T) {
 	type loan struct{ Month, Cents int }
 	month, repaid := reprise.NewOrchestrator[*loan, int]("month"), reprise.NewEvent[int]("repaid")
 	record := reprise.NewActivity[string, reprise.None]("record")

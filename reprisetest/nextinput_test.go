@@ -1,0 +1,103 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+)
+
+// Each round gets a repayment of 100 cents, and ends while a coroutine runs.
+func TestWhichChangesReachTheNextInput(t *testing.T) {
+	type loan struct {
+		Round, Cents, Unmailed int
+		Address                string
+	}
+	round := reprise.NewOrchestrator[*loan, loan]("round")
+	mail := reprise.NewActivity[string, reprise.None]("mail")
+	repaid, moved := reprise.NewEvent[int]("repaid"), reprise.NewEvent[string]("moved")
+	for name, c := range map[string]struct {
+		code func(*reprise.Orchestration, *loan) error
+		want loan
+	}{
+		"not the change before a refused step": {
+			func(o *reprise.Orchestration, l *loan) error {
+				o.Go(func(o *reprise.Orchestration) {
+					for err := error(nil); err == nil && l.Unmailed > 0; {
+						l.Unmailed--
+						_, err = mail.Call(o, l.Address)
+					}
+				})
+				return o.Sleep(2 * time.Second)
+			},
+			loan{1, 1000, 2, "Main Street"},
+		},
+		"not the empty value of a wait that has ended": {
+			func(o *reprise.Orchestration, l *loan) error {
+				o.Go(func(o *reprise.Orchestration) {
+					for err := error(nil); err == nil; {
+						l.Address, err = moved.Await(o)
+					}
+				})
+				mail.Start(o, l.Address)
+				return o.Sleep(2 * time.Second)
+			},
+			loan{1, 1000, 3, "Main Street"},
+		},
+		"the work on a message that needs no call": {
+			func(o *reprise.Orchestration, l *loan) error {
+				cents, err := repaid.Await(o)
+				o.Go(func(*reprise.Orchestration) { l.Cents -= cents })
+				return err
+			},
+			loan{1, 900, 3, "Main Street"},
+		},
+		"the work on a message that has come through a channel": {
+			func(o *reprise.Orchestration, l *loan) error {
+				payments := reprise.NewChannel[int](1)
+				o.Go(func(o *reprise.Orchestration) {
+					for cents, err := payments.Receive(o); err == nil; cents, err = payments.Receive(o) {
+						l.Cents -= cents
+					}
+				})
+				cents, err := repaid.Await(o)
+				if err != nil {
+					return err
+				}
+				return payments.Send(o, cents)
+			},
+			loan{1, 900, 3, "Main Street"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				r := reprise.NewRegistry()
+				reprise.Bind(r, mail, reprise.NoOutput(func(context.Context, string) error {
+					time.Sleep(3 * time.Second) // simulated; it outlasts the round
+					return nil
+				}))
+				reprise.Bind(r, round, func(o *reprise.Orchestration, l *loan) (loan, error) {
+					if l.Round > 0 {
+						return *l, nil
+					}
+					if err := c.code(o, l); err != nil {
+						return loan{}, err
+					}
+					l.Round++
+					return loan{}, round.ContinueAsNew(o, l)
+				})
+				api := start(t, r).Client()
+				run, err := client.Run(t.Context(), api, round, &loan{Cents: 1000, Unmailed: 3, Address: "Main Street"})
+				mustSucceed(t, err)
+				mustSucceed(t, client.Raise(t.Context(), api, run.ID(), repaid, 100))
+				if got, err := run.Result(t.Context()); got != c.want || err != nil {
+					t.Errorf("the next input is %+v, %v; want %+v", got, err, c.want)
+				}
+			})
+		})
+	}
+}
