@@ -235,8 +235,8 @@ func TestRefusalsAreNotRepeated(t *testing.T) {
 		if !errors.Is(got.err, c.want) || got.again || got.err.Error() != "said" {
 			t.Errorf("%v %q: %+v; want %v", c.code, c.reason, got, c.want)
 		}
-		if c.want != ErrNotFound && !errors.Is(got.err, ErrRefused) {
-			t.Errorf("%v is no refusal", c.want)
+		if want := c.want != ErrNotFound && c.want != ErrExpired; errors.Is(got.err, ErrRefused) != want {
+			t.Errorf("%v is a refusal: %t; want %t", c.want, !want, want)
 		}
 	}
 	n := &fakeNode{start: fails(codes.InvalidArgument)}

@@ -19,7 +19,7 @@ import (
 
 // Errors of calls. Test for them with errors.Is, or decide by [api.CodeOf].
 var (
-	// ErrRefused: the cluster refused the request, and the client does not repeat it. All
+	// ErrRefused: the cluster refused the request, and nothing was done. The client does not repeat it. All
 	// errors up to ErrNotSupported are also ErrRefused. After ErrFull, ErrNoSpace, ErrLimited,
 	// ErrShed, [ErrPaused] and [reprise.ErrQueueFull], the same request can succeed later.
 	ErrRefused = api.Errorf(api.CodeRefused, "refused")
@@ -38,10 +38,6 @@ var (
 	ErrInvalid = api.Errorf(api.CodeInvalid, "%w: invalid request", ErrRefused)
 	// ErrTooLarge: a payload is over the limit.
 	ErrTooLarge = api.Errorf(api.CodeTooLarge, "%w: payload is too large", ErrRefused)
-	// ErrExpired: the call was repeated for so long that the cluster does not remember
-	// whether it did it, or the caller lost the right meanwhile. An earlier attempt may have done
-	// it; the last one did not.
-	ErrExpired = api.Errorf(api.CodeRequestExpired, "%w: outcome unknown", ErrRefused)
 	// ErrFull: too many events or operations wait for the instance. Nothing was sent. Try
 	// again later.
 	ErrFull = api.Errorf(api.CodeFull, "%w: too many events", ErrRefused)
@@ -59,12 +55,9 @@ var (
 	// ErrReplaced: another start has replaced the instance that the [Handle] refers to.
 	// Nothing was done.
 	ErrReplaced = api.Errorf(api.CodeReplaced, "%w: another start has replaced the instance", ErrRefused)
-	// ErrEnded: the orchestration has ended. An update may have had an effect, or have one
-	// after a rewind, unless the error is also ErrNotTaken.
-	ErrEnded = api.Errorf(api.CodeNoReply, "%w: the orchestration has ended", ErrRefused)
 	// ErrNotTaken: the orchestration ended before it took the event or the update, so that
-	// had no effect. No rewind delivers it.
-	ErrNotTaken = api.Errorf(api.CodeEnded, "%w: nothing was done", ErrEnded)
+	// had no effect. No rewind delivers it. It is also ErrEnded.
+	ErrNotTaken = api.Errorf(api.CodeEnded, "%w: %w: nothing was done", ErrRefused, ErrEnded)
 	// ErrNotEnded: the orchestration has not ended, or the entity is in use. Nothing was done.
 	ErrNotEnded = api.Errorf(api.CodeNotEnded, "%w: it has not ended", ErrRefused)
 	// ErrUnbound: no node has code for the orchestration.
@@ -89,6 +82,13 @@ var (
 	// ErrNotSupported: the node is too old for this call.
 	ErrNotSupported = api.Errorf(api.CodeNotSupported, "%w: not supported", ErrRefused)
 
+	// ErrExpired: the call was repeated for so long that the cluster does not remember
+	// whether it did it, or the caller lost the right meanwhile. An earlier attempt may have done
+	// it; the last one did not.
+	ErrExpired = api.Errorf(api.CodeRequestExpired, "outcome unknown")
+	// ErrEnded: the orchestration has ended. An update may have had an effect, or have one
+	// after a rewind, unless the error is also ErrNotTaken.
+	ErrEnded = api.Errorf(api.CodeNoReply, "the orchestration has ended")
 	// ErrNotFound: there is no such instance.
 	ErrNotFound = api.Errorf(api.CodeNotFound, "no such instance")
 	// ErrNoNode: the cluster has no node with that name.
@@ -233,3 +233,8 @@ type callError struct {
 
 func (e *callError) Error() string { return e.message }
 func (e *callError) Unwrap() error { return e.kind }
+
+// lateRefusal is the refusal of an attempt after one that may have had an effect. It matches its cause, but not [ErrRefused].
+type lateRefusal struct{ error }
+
+func (e lateRefusal) Is(target error) bool { return target != ErrRefused && errors.Is(e.error, target) }

@@ -23,6 +23,9 @@ func TestCodesOfNodes(t *testing.T) {
 		if unavailable := errors.Is(got.err, ErrUnavailable); got.again && !unavailable || unavailable && errors.Is(got.err, ErrRefused) {
 			t.Errorf("%s: %+v", code, got)
 		}
+		if errors.Is(got.err, ErrRefused) && !code.NothingDone() && !got.revoked { // a call turns that into ErrExpired
+			t.Errorf("%s is ErrRefused, although the request may have had an effect", code)
+		}
 	}
 }
 

@@ -111,7 +111,7 @@ func TestRefusedAfterAnAttempt(t *testing.T) {
 	} {
 		n := &fakeNode{start: works, says: c.says}
 		_, err := connect(t, []*fakeNode{n}).Start(t.Context(), "o", nil)
-		if !errors.Is(err, ErrDenied) || errors.Is(err, ErrExpired) != c.unsure {
+		if !errors.Is(err, ErrDenied) || errors.Is(err, ErrExpired) != c.unsure || errors.Is(err, ErrRefused) == c.unsure {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

@@ -181,7 +181,7 @@ func statusOf(err error) (int, string) {
 		return http.StatusServiceUnavailable, "The cluster is busy"
 	case errors.Is(err, client.ErrOverloaded):
 		return http.StatusTooManyRequests, "The cluster is busy"
-	case errors.Is(err, client.ErrRefused):
+	case errors.Is(err, client.ErrRefused), errors.Is(err, client.ErrEnded), errors.Is(err, client.ErrExpired):
 		return http.StatusConflict, "The cluster refused"
 	}
 	return http.StatusServiceUnavailable, "The cluster does not answer"

@@ -338,7 +338,8 @@ func (o *order) meet(f Feature) {
 // tolerate notes the answer to a request that the cluster may refuse. Any other error is a problem.
 func (o *order) tolerate(request string, err error) {
 	o.note("%s: error %v", request, err)
-	if err != nil && o.ctx.Err() == nil && !errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrReplyGone) {
+	answers := []error{client.ErrRefused, client.ErrEnded, client.ErrExpired, client.ErrNotFound, client.ErrReplyGone}
+	if err != nil && o.ctx.Err() == nil && !slices.ContainsFunc(answers, func(answer error) bool { return errors.Is(err, answer) }) {
 		o.complain(callsSucceed, "%s: %v", request, err)
 	}
 }

@@ -53,6 +53,8 @@ func ExitCode(err error) int {
 		{client.ErrNoNode, ExitNotFound},
 		{reprise.ErrNoBlob, ExitNotFound},
 		{client.ErrRefused, ExitRefused},
+		{client.ErrEnded, ExitRefused},
+		{client.ErrExpired, ExitRefused},
 		{client.ErrTLS, ExitUsage},               // it is also ErrUnavailable
 		{client.ErrUnavailable, ExitUnreachable}, // also if --timeout passed
 		{context.DeadlineExceeded, ExitTimeout},
