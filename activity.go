@@ -223,7 +223,7 @@ func (s *activityOptions) problem() error {
 	if s.local && s.use.hasLimiter {
 		local = fmt.Errorf("a local activity cannot wait for limiter %q; remove the option Local or Uses", s.use.limiter.name)
 	} else if s.local && s.taskOptions() != nil {
-		local = fmt.Errorf("a local activity accepts only the options Retry, RetryWith and Timeout")
+		local = fmt.Errorf("a local activity accepts only the options Retry, RetryWith, Timeout and NoEffect")
 	}
 	return errors.Join(s.err, s.retries.err, s.task.Validate(), s.use.problem(), local)
 }

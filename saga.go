@@ -109,8 +109,8 @@ type Undo[In, Out any] struct {
 // that fails has no effect, so it is not undone. Nor is a step that never began; see [ErrNotBegun].
 //
 // A sub-orchestration that was canceled, or has failed with an unknown outcome, is undone unless it has certainly left
-// nothing in force: its sagas have undone their steps, it has sent nothing, and its other calls had no effect or [NoEffect].
-// Otherwise its own saga may have undone a part, so its undo must not simply subtract.
+// nothing in force: its sagas have undone their steps, it has sent and published nothing, and its other calls had no effect
+// or [NoEffect]. Otherwise its own saga may have undone a part, so its undo must not simply subtract.
 //
 // A step whose input cannot be decoded is not undone. A step whose output is too large is.
 func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[In], in In) Future[Out] {
@@ -231,7 +231,8 @@ func (s *Saga) Undo(o *Orchestration, step Awaitable) error {
 // status also names the step, even if the run completes. Compensate undoes nothing if
 // the orchestration continues as new, or is terminated.
 //
-// The steps of a saga that has succeeded stay in force. If the run later ends as canceled, its status names them.
+// The steps of a saga that has succeeded stay in force. If the run was canceled before that, and ends as canceled,
+// its status names them.
 func (s *Saga) Compensate(o *Orchestration, err *error) {
 	// In a deferred function of the user, recover returns nil, and the panic goes on after
 	// that function. It also returns nil while the execution is unloaded.

@@ -24,9 +24,8 @@ func CompleteActivity[T any](ctx context.Context, c *Client, token string, resul
 	return c.CompleteActivity(ctx, token, payload)
 }
 
-// FailActivity fails an attempt of an activity that finishes outside the cluster, as if its
-// function had returned the error. The retry policy of the activity applies, unless the
-// error is marked with [reprise.NonRetryable]. Errors: see [CompleteActivity].
+// FailActivity fails an attempt of an activity that finishes outside the cluster. The error counts as an
+// answer, like one of [reprise.NewError], so it is not retried by default. Errors: see [CompleteActivity].
 func FailActivity(ctx context.Context, c *Client, token string, failure error) error {
 	if failure == nil {
 		return fmt.Errorf("fail an activity: %w: the error is nil", ErrInvalid)
