@@ -41,6 +41,21 @@ func (r *running) woken() {
 	if m := r.lastAccepted; m.at > b.accepted.at && (m.at > b.born || m.holder.isHandler()) {
 		b.takeOn(m)
 	}
+	r.proceed()
+}
+
+// proceed is called when the running branch begins, or has got what it waited for. If it works on a message, it may
+// now change the input of the next execution.
+func (r *running) proceed() {
+	if !r.continues || r.h.ReadOnly() {
+		return
+	}
+	b := r.branch()
+	for in := b.scope; in != nil && b.stopped == nil; in = in.parent {
+		if in.finishing != nil && b.mayGoOn(in) {
+			in.finishing.served = true
+		}
+	}
 }
 
 // stemsFromHandler reports whether the branch runs for the handler of an update. All that it does belongs to that.

@@ -3,7 +3,6 @@ package reprise
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -30,6 +29,9 @@ type finishing struct {
 	continues bool // as new
 	// servesInBackground is true if the work on a message in the background counts like any other.
 	servesInBackground bool
+	// served is true once the work on a message has gone on. Only then is the next input encoded again, because other
+	// work is stopped at its next step, perhaps in the middle of a change.
+	served bool
 }
 
 // runBlock calls the function of a new scope, and ends the scope.
@@ -66,15 +68,10 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 		defer r.h.WindDown()()
 	} else if s.err == nil && !s.isEmpty() {
 		s.finishing = &finishing{err: ended, since: nextMoment(), until: r.h.Now().Add(FinishLimit), admitsAll: true, continues: err != nil}
-		coroutines := s.coroutines() // in the yield, some end and others begin
 		if s.stopMessages(ended); len(s.inner) > 0 {
 			r.h.Yield(uint64(s.born))
 		}
 		s.finishing.admitsAll = false
-		coroutines = append(coroutines, s.coroutines()...)
-		// Only the work on a message may change the next input. Other work is refused at its next step, perhaps in the
-		// middle of a change.
-		changesInput := slices.ContainsFunc(coroutines, func(b *branch) bool { return b.stopped == nil && b.mayGoOn(s) })
 		inBackground := func(home *scope) bool { return home.inBackgroundOf(s) }
 		atWork := func(home *scope) bool { return home.worksFor(s) }
 		s.finishing.servesInBackground = s.hasServer(s, inBackground) && r.h.Rules().Corrected(patches.ServesInBackground)
@@ -84,7 +81,7 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 		if !r.letFinish(s, works) && ended != errReturned {
 			ended = tooSlow(s.born)
 		}
-		if next, ok := errors.AsType[*continuation](searchable(err)); ok && changesInput {
+		if next, ok := errors.AsType[*continuation](searchable(err)); ok && s.finishing.served {
 			next.refresh()
 		}
 	}
@@ -155,16 +152,6 @@ func (s *scope) worksFor(block *scope) bool {
 		}
 	}
 	return false
-}
-
-// coroutines returns the branches that have begun inside the scope, in no order.
-func (s *scope) coroutines() (all []*branch) {
-	for inner := range s.inner {
-		if all = append(all, inner.coroutines()...); inner.branch != nil {
-			all = append(all, inner.branch)
-		}
-	}
-	return all
 }
 
 // hasServer reports whether the scope has a branch that serves the block, and whose own scope meets a condition.

@@ -86,7 +86,10 @@ func (r *running) runBranch(b *branch, fn func()) {
 	if b.home.branch == b {
 		defer b.home.exit()
 	}
-	r.h.AsBranch(b, fn)
+	r.h.AsBranch(b, func() {
+		r.proceed()
+		fn()
+	})
 }
 
 // queue notes that the branch waits for a lock or a semaphore, until done is called.

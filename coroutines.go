@@ -225,6 +225,7 @@ func (p *pass) await(o *Orchestration, at stage) error {
 	if o.h.WaitForBells(&p.bell, &scope.canceled, func() bool { return p.given || scope.err != nil }); !p.given {
 		return o.refuse(scope.err, at)
 	}
+	o.proceed()
 	return nil
 }
 

@@ -85,6 +85,8 @@ func (f *future) see() {
 		f.o.interrupt(f.canceled, f.o.branch().stageAt(f))
 	} else if f.aborted {
 		f.o.interrupt(f.canceled, waits)
+	} else {
+		f.o.proceed()
 	}
 }
 

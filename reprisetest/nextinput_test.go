@@ -4,6 +4,7 @@ package reprisetest_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -20,6 +21,24 @@ func TestWhichChangesReachTheNextInput(t *testing.T) {
 	round := reprise.NewOrchestrator[*loan, loan]("round")
 	mail := reprise.NewActivity[string, reprise.None]("mail")
 	repaid, moved := reprise.NewEvent[int]("repaid"), reprise.NewEvent[string]("moved")
+	followMoves := func(o *reprise.Orchestration, l *loan) {
+		for err := error(nil); err == nil; {
+			l.Address, err = moved.Await(o)
+		}
+	}
+	handOver := func(o *reprise.Orchestration, l *loan) error {
+		payments := reprise.NewChannel[int](1)
+		o.Go(func(o *reprise.Orchestration) {
+			for cents, err := payments.Receive(o); err == nil; cents, err = payments.Receive(o) {
+				l.Cents -= cents
+			}
+		})
+		cents, err := repaid.Await(o)
+		if err != nil {
+			return err
+		}
+		return payments.Send(o, cents)
+	}
 	for name, c := range map[string]struct {
 		code func(*reprise.Orchestration, *loan) error
 		want loan
@@ -38,15 +57,35 @@ func TestWhichChangesReachTheNextInput(t *testing.T) {
 		},
 		"not the empty value of a wait that has ended": {
 			func(o *reprise.Orchestration, l *loan) error {
-				o.Go(func(o *reprise.Orchestration) {
-					for err := error(nil); err == nil; {
-						l.Address, err = moved.Await(o)
-					}
-				})
+				o.Go(func(o *reprise.Orchestration) { followMoves(o, l) })
 				mail.Start(o, l.Address)
 				return o.Sleep(2 * time.Second)
 			},
 			loan{1, 1000, 3, "Main Street"},
+		},
+		"not that value beside a coroutine that is done with its message": {
+			func(o *reprise.Orchestration, l *loan) error {
+				o.Go(func(o *reprise.Orchestration) { followMoves(o, l) })
+				return errors.Join(handOver(o, l), o.Sleep(2*time.Second))
+			},
+			loan{1, 900, 3, "Main Street"},
+		},
+		"the work on a message that has waited for a lock": {
+			func(o *reprise.Orchestration, l *loan) error {
+				var mu reprise.Mutex
+				if err := mu.Lock(o); err != nil {
+					return err
+				}
+				defer mu.Unlock()
+				o.Go(func(o *reprise.Orchestration) {
+					for cents, err := repaid.Await(o); err == nil && mu.Lock(o) == nil; cents, err = repaid.Await(o) {
+						l.Cents -= cents
+						mu.Unlock()
+					}
+				})
+				return o.Sleep(2 * time.Second)
+			},
+			loan{1, 900, 3, "Main Street"},
 		},
 		"the work on a message that needs no call": {
 			func(o *reprise.Orchestration, l *loan) error {
@@ -57,19 +96,7 @@ func TestWhichChangesReachTheNextInput(t *testing.T) {
 			loan{1, 900, 3, "Main Street"},
 		},
 		"the work on a message that has come through a channel": {
-			func(o *reprise.Orchestration, l *loan) error {
-				payments := reprise.NewChannel[int](1)
-				o.Go(func(o *reprise.Orchestration) {
-					for cents, err := payments.Receive(o); err == nil; cents, err = payments.Receive(o) {
-						l.Cents -= cents
-					}
-				})
-				cents, err := repaid.Await(o)
-				if err != nil {
-					return err
-				}
-				return payments.Send(o, cents)
-			},
+			handOver,
 			loan{1, 900, 3, "Main Street"},
 		},
 	} {
