@@ -256,7 +256,7 @@ func (r *repetition) learn(ctx context.Context, l *link, e ending) error {
 	case r.hasNewToken(ctx, e), e.noIssuer && r.config.now().Sub(r.since) < r.config.patience:
 		r.candidates = append([]*link{l}, r.candidates...)
 	case r.identity && r.unsure && (errors.Is(e.err, ErrDenied) || errors.Is(e.err, ErrUnauthenticated) || errors.Is(e.err, ErrNotSupported)):
-		return r.call.failed(fmt.Errorf("%w: %w", ErrExpired, lateRefusal{e.err}))
+		return r.call.failed(expiredBy(e.err))
 	case e.refusal != nil: // the node works, and the route is right
 	case !e.again && ctx.Err() != nil:
 		return r.withDoubt(r.call.failed(e.err))

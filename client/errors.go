@@ -234,7 +234,10 @@ type callError struct {
 func (e *callError) Error() string { return e.message }
 func (e *callError) Unwrap() error { return e.kind }
 
-// lateRefusal is the refusal of an attempt after one that may have had an effect. It matches its cause, but not [ErrRefused].
+// expiredBy returns the error for a refusal that has come after an attempt that may have had an effect.
+func expiredBy(refusal error) error { return fmt.Errorf("%w: %w", ErrExpired, lateRefusal{refusal}) }
+
+// lateRefusal matches its cause, but not [ErrRefused].
 type lateRefusal struct{ error }
 
 func (e lateRefusal) Is(target error) bool { return target != ErrRefused && errors.Is(e.error, target) }

@@ -71,6 +71,20 @@ func TestExecuteGoesOnWithAWait(t *testing.T) {
 	}
 }
 
+func TestExecuteIsNotRefusedAfterItsStart(t *testing.T) {
+	c := connect(t, []*fakeNode{{
+		fakeAsked: fakeAsked{execute: func(*reprisev1.ExecuteInstanceRequest) (*reprisev1.ExecuteInstanceResponse, error) {
+			return &reprisev1.ExecuteInstanceResponse{ExecutionId: "x1"}, nil
+		}},
+		wait: func(context.Context) (*durabletask.OrchestrationState, error) {
+			return nil, status.Error(codes.PermissionDenied, "the role is gone")
+		},
+	}})
+	if _, err := Execute(t.Context(), c, double, 21); !errors.Is(err, ErrExpired) || !errors.Is(err, ErrDenied) || errors.Is(err, ErrRefused) {
+		t.Errorf("got %v; want ErrExpired and ErrDenied, but not ErrRefused", err)
+	}
+}
+
 func TestExecuteTellsHowItEnded(t *testing.T) {
 	c := connect(t, []*fakeNode{{fakeAsked: fakeAsked{execute: func(*reprisev1.ExecuteInstanceRequest) (*reprisev1.ExecuteInstanceResponse, error) {
 		return &reprisev1.ExecuteInstanceResponse{State: endedState(history.Terminated, `"enough"`)}, nil

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -80,7 +81,11 @@ func (c *Client) Execute(ctx context.Context, name string, input history.Payload
 		return Instance{}, s.explain(ctx, err)
 	}
 	if m.GetState() == nil { // the orchestration runs longer than a node waits in this call
-		return c.only(history.ExecutionID(m.GetExecutionId())).Wait(ctx, s.id)
+		in, err := c.only(history.ExecutionID(m.GetExecutionId())).Wait(ctx, s.id)
+		if errors.Is(err, ErrRefused) { // only the wait
+			err = expiredBy(err)
+		}
+		return in, err
 	}
 	return instanceFromWire(m.GetState()), nil
 }
