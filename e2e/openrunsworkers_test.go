@@ -152,9 +152,16 @@ func (l *sagaLoad) runOne(n int64) {
 	}
 	_, startErr := client.Run(l.ctx, l.api, openSaga, steps, client.WithID(history.InstanceID(id)))
 	in, err := l.api.Wait(l.ctx, history.InstanceID(id))
-	got := strings.Replace(l.bank.statement(id), "b -x ", "b ", 1) // after a lost attempt, a saga also undoes the declined step
-	if startErr != nil || err != nil || in.Status != status || got != statement {
-		l.t.Errorf("%s is %v and has booked %q, %v; want %v and %q", id, in.Status, got, errors.Join(startErr, err), status, statement)
+	if err = errors.Join(startErr, err); err != nil {
+		l.t.Errorf("%s: %v", id, err)
+		return
+	}
+	if in.Failure != nil && in.Failure.OutcomeUnclear() { // an attempt of x was lost, and may have acted
+		statement = "a b -x -b -a"
+		l.t.Logf("%s has lost an attempt of its declined step", id)
+	}
+	if got := l.bank.statement(id); in.Status != status || got != statement {
+		l.t.Errorf("%s is %v and has booked %q; want %v and %q", id, in.Status, got, status, statement)
 	}
 }
 
