@@ -84,7 +84,7 @@ var (
 
 	// ErrExpired: the call was repeated for so long that the cluster does not remember
 	// whether it did it, or the caller lost the right meanwhile. An earlier attempt may have done
-	// it; the last one did not.
+	// it; the last one did not. [Client.Execute] also returns it if the run has started, and the wait for it is refused.
 	ErrExpired = api.Errorf(api.CodeRequestExpired, "outcome unknown")
 	// ErrEnded: the orchestration has ended. An update may have had an effect, or have one
 	// after a rewind, unless the error is also ErrNotTaken.

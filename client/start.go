@@ -82,7 +82,7 @@ func (c *Client) Execute(ctx context.Context, name string, input history.Payload
 	}
 	if m.GetState() == nil { // the orchestration runs longer than a node waits in this call
 		in, err := c.only(history.ExecutionID(m.GetExecutionId())).Wait(ctx, s.id)
-		if errors.Is(err, ErrRefused) { // only the wait
+		if errors.Is(err, ErrRefused) { // the run has started, so only the wait was refused
 			err = expiredBy(err)
 		}
 		return in, err
