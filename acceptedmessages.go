@@ -44,18 +44,18 @@ func (r *running) woken() {
 	r.proceed()
 }
 
-// proceed is called when the running branch begins, or has got what it waited for. If it works on a message, it may
-// now change the input of the next execution.
+// proceed is called when the running branch begins or goes on, and knows whether it is stopped. If it works on a message,
+// it may now change the input of the next execution.
 func (r *running) proceed() {
 	if !r.continues || r.h.ReadOnly() {
 		return
 	}
 	b := r.branch()
-	for in := b.scope; in != nil && b.stopped == nil; in = in.parent {
-		if in.finishing != nil && b.mayGoOn(in) {
-			in.finishing.served = true
-		}
+	if b == &r.main || b.accepted.at == 0 || b.stopped != nil {
+		return
 	}
+	block := b.scope.find(func(s *scope) bool { return s.finishing != nil && s.finishing.continues })
+	r.served = r.served || block == nil || b.mayGoOn(block)
 }
 
 // stemsFromHandler reports whether the branch runs for the handler of an update. All that it does belongs to that.
@@ -195,6 +195,7 @@ func (r *running) interrupt(cancellation error, at stage) {
 		r.branch().hearsOf(err, "")
 		r.stop(err, at)
 	}
+	r.proceed()
 }
 
 // stop notes that a cancellation keeps the running code from going on.

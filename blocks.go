@@ -29,9 +29,6 @@ type finishing struct {
 	continues bool // as new
 	// servesInBackground is true if the work on a message in the background counts like any other.
 	servesInBackground bool
-	// served is true once the work on a message has gone on. Only then is the next input encoded again, because other
-	// work is stopped at its next step, perhaps in the middle of a change.
-	served bool
 }
 
 // runBlock calls the function of a new scope, and ends the scope.
@@ -50,6 +47,7 @@ func (r *running) runBlock(s *scope, fn func() error) error {
 	case r.hasOldRules():
 	case r.h.MayWait():
 		r.endBlock(s, err, ended, r.h.Wait)
+		r.proceed()
 	case err == nil && s.err == nil: // an update handler cannot wait
 		s.stopMessages(ended)
 		r.h.Go(func() { r.endBlock(s, nil, ended, r.h.Wait) })
@@ -81,8 +79,11 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 		if !r.letFinish(s, works) && ended != errReturned {
 			ended = tooSlow(s.born)
 		}
-		if next, ok := errors.AsType[*continuation](searchable(err)); ok && s.finishing.served {
+	}
+	if r.served {
+		if next, ok := errors.AsType[*continuation](searchable(err)); ok {
 			next.refresh()
+			r.served = false
 		}
 	}
 	if s.cancel(ended); !s.isEmpty() {

@@ -81,11 +81,12 @@ func (w *WaitGroup) Wait(o *Orchestration) error {
 		return w.oldWait(o)
 	}
 	scope := o.here().scope
-	o.wait(func() bool { return len(w.running) == 0 || scope.err != nil && !w.cleansUp() })
+	o.h.Wait(func() bool { return len(w.running) == 0 || scope.err != nil && !w.cleansUp() })
 	if err := scope.whyNoMessage(); err != nil && (w.interrupted || len(w.running) > 0) {
 		return o.refuse(err, waits)
 	}
 	o.passTimerOn()
+	o.proceed()
 	return nil
 }
 

@@ -88,6 +88,9 @@ type running struct {
 	settled int
 	// continues is true once the orchestrator has called ContinueAsNew.
 	continues bool
+	// served is true if the work on a message has gone on since the next input was encoded. Only then is that encoded
+	// again, because other work is stopped at its next step, perhaps in the middle of a change.
+	served bool
 	// succeeded is true once the orchestrator's own function has returned no error.
 	succeeded bool
 	// kept has the sagas that the orchestrator's own function has kept because of its success.
@@ -229,7 +232,11 @@ func (o *Orchestration) WaitUntilCanceled() error {
 	return o.Sleep(math.MaxInt64) // something durable, so that the wait is no deadlock
 }
 
-func (o *Orchestration) wait(ready func() bool) { o.h.Wait(ready) }
+// wait is a wait within a piece of work. One that may end by stopping its branch uses the handle.
+func (o *Orchestration) wait(ready func() bool) {
+	o.h.Wait(ready)
+	o.proceed()
+}
 
 // WaitUntil waits until ready returns true. It calls ready after each event that arrives
 // and each update that is handled. ready must depend only on the orchestrator's variables.
@@ -259,7 +266,7 @@ func (o *Orchestration) WaitUntil(ready func() bool) error {
 
 func (o *Orchestration) waitUntil(at stage, ready func() bool) error {
 	scope, done := o.here().scope, false
-	o.wait(func() bool {
+	o.h.Wait(func() bool {
 		done = ready()
 		return done || scope.err != nil
 	})

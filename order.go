@@ -151,7 +151,7 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 		}
 	}
 	for yieldedAt := 0; ; {
-		o.wait(func() bool {
+		o.h.Wait(func() bool {
 			stop := o.scope.err
 			if messages != nil {
 				stop = o.scope.whyNoMessage()

@@ -210,7 +210,7 @@ func (q *queue) next() int {
 		return q.nextOfRest()
 	}
 	scope := q.o.scope
-	q.o.wait(func() bool { return len(q.done) > q.taken || scope.err != nil && !q.canceled })
+	q.o.h.Wait(func() bool { return len(q.done) > q.taken || scope.err != nil && !q.canceled })
 	if len(q.done) == q.taken {
 		// Some futures may belong to a surrounding scope, which is not canceled.
 		q.canceled = true

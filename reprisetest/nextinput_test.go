@@ -39,6 +39,14 @@ func TestWhichChangesReachTheNextInput(t *testing.T) {
 		}
 		return payments.Send(o, cents)
 	}
+	book := func(l *loan, first func(*reprise.Orchestration)) func(*reprise.Orchestration) {
+		return func(o *reprise.Orchestration) {
+			for cents, err := repaid.Await(o); err == nil; cents, err = repaid.Await(o) {
+				first(o)
+				l.Cents -= cents
+			}
+		}
+	}
 	for name, c := range map[string]struct {
 		code func(*reprise.Orchestration, *loan) error
 		want loan
@@ -87,6 +95,28 @@ func TestWhichChangesReachTheNextInput(t *testing.T) {
 			},
 			loan{1, 900, 3, "Main Street"},
 		},
+		"the work on a message whose step has timed out": {
+			func(o *reprise.Orchestration, l *loan) error {
+				o.Go(book(l, func(o *reprise.Orchestration) {
+					if o.Within(2500*time.Millisecond, func(o *reprise.Orchestration) error { return o.Sleep(time.Minute) }) != nil {
+						l.Unmailed++
+					}
+				}))
+				return o.Sleep(2 * time.Second)
+			},
+			loan{1, 900, 4, "Main Street"},
+		},
+		"the work on a message that has waited for its block": {
+			func(o *reprise.Orchestration, l *loan) error {
+				o.Go(book(l, func(o *reprise.Orchestration) {
+					if o.Scope(func(o *reprise.Orchestration) error { mail.Start(o, l.Address); return nil }) == nil {
+						l.Unmailed--
+					}
+				}))
+				return o.Sleep(2 * time.Second)
+			},
+			loan{1, 900, 2, "Main Street"},
+		},
 		"the work on a message that needs no call": {
 			func(o *reprise.Orchestration, l *loan) error {
 				cents, err := repaid.Await(o)
@@ -123,6 +153,57 @@ func TestWhichChangesReachTheNextInput(t *testing.T) {
 				mustSucceed(t, client.Raise(t.Context(), api, run.ID(), repaid, 100))
 				if got, err := run.Result(t.Context()); got != c.want || err != nil {
 					t.Errorf("the next input is %+v, %v; want %+v", got, err, c.want)
+				}
+			})
+		})
+	}
+}
+
+// The work ends after the call of ContinueAsNew, but before the function returns.
+func TestWorkBeforeTheReturnReachesTheNextInput(t *testing.T) {
+	type loan struct{ Round, Cents int }
+	round, repaid := reprise.NewOrchestrator[*loan, loan]("round"), reprise.NewEvent[int]("repaid")
+	linger := reprise.NewOrchestrator[reprise.None, reprise.None]("linger")
+	for name, end := range map[string]func(*reprise.Orchestration, *reprise.WaitGroup, *loan) error{
+		"in a deferred wait": func(o *reprise.Orchestration, work *reprise.WaitGroup, l *loan) error {
+			defer func() { _ = work.Wait(o) }() // it only says that the loop was stopped
+			return round.ContinueAsNew(o, l)
+		},
+		"while an inner block ends": func(o *reprise.Orchestration, _ *reprise.WaitGroup, l *loan) error {
+			return o.Scope(func(o *reprise.Orchestration) error {
+				linger.Start(o, reprise.None{})
+				return round.ContinueAsNew(o, l)
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				r := reprise.NewRegistry()
+				reprise.Bind(r, linger, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
+					return none, o.Sleep(time.Minute)
+				})
+				reprise.Bind(r, round, func(o *reprise.Orchestration, l *loan) (loan, error) {
+					if l.Round > 0 {
+						return *l, nil
+					}
+					var work reprise.WaitGroup
+					work.Go(o, func(o *reprise.Orchestration) {
+						for cents, err := repaid.Await(o); err == nil && o.Sleep(5*time.Second) == nil; cents, err = repaid.Await(o) {
+							l.Cents -= cents
+						}
+					})
+					if err := o.Sleep(2 * time.Second); err != nil {
+						return loan{}, err
+					}
+					l.Round++
+					return loan{}, end(o, &work, l)
+				})
+				api := start(t, r).Client()
+				run, err := client.Run(t.Context(), api, round, &loan{Cents: 1000})
+				mustSucceed(t, err)
+				mustSucceed(t, client.Raise(t.Context(), api, run.ID(), repaid, 100))
+				if got, err := run.Result(t.Context()); got != (loan{1, 900}) || err != nil {
+					t.Errorf("the next input is %+v, %v; want 900 cents", got, err)
 				}
 			})
 		})
