@@ -58,6 +58,18 @@ type said struct {
 	trailer metadata.MD
 }
 
+// say returns the error that says has for the newest call, or nil.
+func (n *fakeNode) say(ctx context.Context) error {
+	at := len(n.calls()) - 1
+	if at >= len(n.says) {
+		return nil
+	}
+	if err := grpc.SetTrailer(ctx, n.says[at].trailer); err != nil {
+		return err
+	}
+	return status.Error(n.says[at].code, "said")
+}
+
 func (n *fakeNode) note(ctx context.Context) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	n.mu.Lock()
@@ -73,6 +85,9 @@ func (n *fakeNode) calls() []metadata.MD {
 
 func (n *fakeNode) ExecuteInstance(ctx context.Context, m *reprisev1.ExecuteInstanceRequest) (*reprisev1.ExecuteInstanceResponse, error) {
 	n.note(ctx)
+	if err := n.say(ctx); err != nil {
+		return nil, err
+	}
 	return n.execute(m)
 }
 
@@ -83,11 +98,8 @@ func (n *fakeNode) RaiseEvent(ctx context.Context, m *durabletask.RaiseEventRequ
 
 func (n *fakeNode) StartInstance(ctx context.Context, m *durabletask.CreateInstanceRequest) (*durabletask.CreateInstanceResponse, error) {
 	n.note(ctx)
-	if at := len(n.calls()) - 1; at < len(n.says) {
-		if err := grpc.SetTrailer(ctx, n.says[at].trailer); err != nil {
-			return nil, err
-		}
-		return nil, status.Error(n.says[at].code, "said")
+	if err := n.say(ctx); err != nil {
+		return nil, err
 	}
 	if err := n.start(m); err != nil {
 		return nil, err

@@ -21,7 +21,8 @@ import (
 var (
 	// ErrRefused: the cluster refused the request, and nothing was done. The client does not repeat it. All
 	// errors up to ErrNotSupported are also ErrRefused. After ErrFull, ErrNoSpace, ErrLimited,
-	// ErrShed, [ErrPaused] and [reprise.ErrQueueFull], the same request can succeed later.
+	// ErrShed, [ErrPaused] and [reprise.ErrQueueFull], the same request can succeed later. [RunAndUpdate] has two steps,
+	// and its new run stays if only the update is refused.
 	ErrRefused = api.Errorf(api.CodeRefused, "refused")
 	// ErrExists: an instance has the ID, live or ended. Nothing was started. The error is an
 	// *[ExistsError] if the instance could be read. See [StartOnce] and [ReplaceExisting].

@@ -85,6 +85,13 @@ func TestExecuteIsNotRefusedAfterItsStart(t *testing.T) {
 	}
 }
 
+func TestExecuteIsNotRefusedIfItsRunWasReplaced(t *testing.T) {
+	c := connect(t, []*fakeNode{{says: []said{{codes.FailedPrecondition, metadata.Pairs("reprise-error", "replaced")}}}})
+	if _, err := Execute(t.Context(), c, double, 21); !errors.Is(err, ErrExpired) || !errors.Is(err, ErrReplaced) || errors.Is(err, ErrRefused) {
+		t.Errorf("got %v; want ErrExpired and ErrReplaced, but not ErrRefused", err)
+	}
+}
+
 func TestExecuteTellsHowItEnded(t *testing.T) {
 	c := connect(t, []*fakeNode{{fakeAsked: fakeAsked{execute: func(*reprisev1.ExecuteInstanceRequest) (*reprisev1.ExecuteInstanceResponse, error) {
 		return &reprisev1.ExecuteInstanceResponse{State: endedState(history.Terminated, `"enough"`)}, nil

@@ -77,6 +77,9 @@ func (c *Client) Execute(ctx context.Context, name string, input history.Payload
 		m, err = reprisev1.NewOrchestrationServiceClient(conn).ExecuteInstance(ctx, &reprisev1.ExecuteInstanceRequest{Start: s.request()}, opts...)
 		return err
 	})
+	if errors.Is(err, ErrReplaced) { // only the wait can end so
+		return Instance{}, expiredBy(err)
+	}
 	if err != nil {
 		return Instance{}, s.explain(ctx, err)
 	}
