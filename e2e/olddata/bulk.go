@@ -26,6 +26,8 @@ var (
 	Offered = reprise.NewEvent[Offer]("offered")
 	// Discounted reads an [Offer] from a "result" or a "message", waits for [Approval], and returns the offer.
 	Discounted = reprise.NewOrchestrator[string, string]("discounted")
+	// Trip is a saga that undoes its child, a [Booking], if that fails. It then returns the [Approval].
+	Trip = reprise.NewOrchestrator[string, string]("trip")
 
 	listTasks = reprise.NewActivity[[]string, reprise.Page[string, []string]]("list-tasks")
 	readFile  = reprise.NewActivity[reprise.Blob, string]("read-file")
@@ -61,6 +63,7 @@ func (s *Shop) bindBulk(r *reprise.Registry) {
 		s.Keys.Store(task, reprise.Attempt(ctx).Key)
 		return s.step(ctx, path.Base(task))
 	})
+	reprise.Bind(r, Trip, trip)
 	reprise.Bind(r, Filed, filed)
 	reprise.Bind(r, readFile, func(ctx context.Context, b reprise.Blob) (string, error) {
 		file, err := b.Open(ctx)
@@ -97,6 +100,18 @@ func runImport(o *reprise.Orchestration, steps string) (string, error) {
 	}
 	report, err := reprise.Batch(o, listTasks, Task, reprise.Limit(1), reprise.From(tasks), reprise.Tolerate(1))
 	return fmt.Sprintf("done:%d failed:%d", report.Done, report.Failed), err
+}
+
+func trip(o *reprise.Orchestration, steps string) (_ string, err error) {
+	var saga reprise.Saga
+	defer saga.Compensate(o, &err)
+	booked := reprise.Step(o, &saga, Booking.With(reprise.ChildID(o.InstanceID()+"-child")), undoStep, steps)
+	if _, err := booked.Await(o); err != nil {
+		if err := saga.Undo(o, booked); err != nil {
+			return "", err
+		}
+	}
+	return Approval.Await(o)
 }
 
 func filed(o *reprise.Orchestration, folder reprise.Blob) (string, error) {

@@ -80,6 +80,7 @@ var outputs = []struct {
 	{bulkLevel, "high", "place:2"},
 	{bulkLevel, "low", "place:3"},
 	{bulkLevel, "freed", "place:4"},
+	{bulkLevel, "trip", "approval:new"},
 	{bulkLevel, "filed", Scan},
 	{bulkLevel, "result-field", "{lamp result:old}"},
 	{bulkLevel, "message-field", "{lamp message:old}"},
@@ -271,7 +272,7 @@ func (c *oldCluster) finishBatch(batch string) {
 		c.finishEditions(batch)
 	}
 	if c.level >= bulkLevel {
-		waiting = append(waiting, "freed", "filed", "result-field", "message-field", "family-child")
+		waiting = append(waiting, "freed", "trip", "filed", "result-field", "message-field", "family-child")
 		c.finishBulk(batch)
 	}
 	for _, name := range waiting {
@@ -306,6 +307,8 @@ func (c *oldCluster) checkResults() {
 		}
 		if c.level >= bulkLevel {
 			c.checkKeys(batch)
+			c.checkSaga(id(batch, "trip-child"), history.Canceled, "reserve:old -reserve:old")
+			c.checkSaga(id(batch, "trip"), history.Completed, "") // its child has left nothing to undo
 		}
 		c.checkTerminated(id(batch, "terminated"), "not needed")
 		c.checkAccount(batch, "1110", "", 0)

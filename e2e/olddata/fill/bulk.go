@@ -18,6 +18,11 @@ func (f *filler) addBulk(batch string) {
 	f.addPriorities(batch)
 	f.addOperatorsWork(batch)
 
+	trip := f.run(batch+"-trip", olddata.Trip, "reserve")
+	f.awaits(trip+"-child", "approval")
+	must(client.Cancel(f.ctx, f.client, trip+"-child"))
+	f.awaits(trip, "approval")
+
 	scan := get(f.client.WriteBlob(f.ctx, strings.NewReader(olddata.Scan)))
 	folder := get(f.client.WriteBlob(f.ctx, strings.NewReader(string(scan))))
 	f.awaits(get(client.Run(f.ctx, f.client, olddata.Filed, folder, client.WithID(id(batch, "filed")))).ID(), "approval")
