@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,15 +20,7 @@ import (
 // previousRelease returns the newest release with a lower format level than this program's.
 func previousRelease(t *testing.T) releases.Release {
 	t.Helper()
-	all, err := releases.List()
-	if err != nil {
-		t.Fatal(err)
-	}
-	all = slices.DeleteFunc(all, func(r releases.Release) bool { return r.FormatLevel >= layout.FormatLevel })
-	if len(all) == 0 {
-		t.Fatal("docs/reference/releases.md has no release with a lower format level")
-	}
-	return all[len(all)-1]
+	return releases.Below(t, layout.FormatLevel)
 }
 
 // todaysCode are the files that the program of the previous release gets from this one.

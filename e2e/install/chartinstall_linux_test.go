@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/testing/releases"
 )
@@ -68,15 +69,11 @@ func (n tenant) checkRestore() {
 	n.awaitPods("node node node worker worker")
 }
 
-// checkReleased upgrades from the chart of the last release, which must change no object and so restart no pod.
+// checkReleased upgrades from the chart of the previous release, which must change no object and so restart no pod.
 func (n tenant) checkReleased() {
 	releases.NeedHistory(n.t)
 	dir := n.t.TempDir()
-	last, err := releases.Newest()
-	if err == nil {
-		err = releases.Checkout(n.t.Context(), last.Commit, dir, "deploy/helm")
-	}
-	if err != nil {
+	if err := releases.Checkout(n.t.Context(), releases.Below(n.t, layout.FormatLevel).Commit, dir, "deploy/helm"); err != nil {
 		n.t.Fatal(err)
 	}
 	values := []string{serverValues, "--set=" + scaledWorkers, "--set=podLabels.team=shop,env[0].name=REPRISE_MEMORY,env[0].value=700MiB",

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -77,13 +78,18 @@ func parse(page string) ([]Release, error) {
 	return all, nil
 }
 
-// Newest returns the last release of the table.
-func Newest() (Release, error) {
+// Below returns the newest release with a lower format level.
+func Below(t testing.TB, level int) Release {
+	t.Helper()
 	all, err := List()
 	if err != nil {
-		return Release{}, err
+		t.Fatal(err)
 	}
-	return all[len(all)-1], nil
+	all = slices.DeleteFunc(all, func(r Release) bool { return r.FormatLevel >= level })
+	if len(all) == 0 {
+		t.Fatalf("docs/reference/releases.md has no release below format level %d", level)
+	}
+	return all[len(all)-1]
 }
 
 // Checkout writes the files of a commit into dir, which must exist. With paths, it writes only those.
