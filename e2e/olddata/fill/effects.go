@@ -107,7 +107,7 @@ func (f *filler) addKeptExecution(batch string) {
 	must(f.client.SetTaskHub(f.ctx, name, &olddata.KeptSettings))
 	must(hub.SetCanary(f.ctx, history.Canary{Release: "next", Percent: 5}))
 	for { // the leader of its partition may not know the settings yet
-		get(client.Run(f.ctx, hub, olddata.Order, olddata.Input{Kind: olddata.Continued}, client.WithID("continued"), client.ReplaceExisting(history.Completed)))
+		get(client.Run(f.ctx, hub, olddata.Order, olddata.Input{Kind: olddata.Continued}, client.WithID("continued"), client.ReplaceExisting(history.Terminated)))
 		var in client.Instance
 		must(olddata.Until(f.ctx, func() (_ bool, err error) {
 			in, err = hub.Status(f.ctx, "continued")
