@@ -51,11 +51,8 @@ func (r *running) proceed() {
 		return
 	}
 	b := r.branch()
-	if b == &r.main || b.accepted.at == 0 || b.stopped != nil {
-		return
-	}
-	block := b.scope.find(func(s *scope) bool { return s.finishing != nil && s.finishing.continues })
-	r.served = r.served || block == nil || b.mayGoOn(block)
+	block := b.scope.find(func(s *scope) bool { return s == r.root || s.finishing != nil && s.finishing.continues })
+	r.served = r.served || b != &r.main && b.stopped == nil && b.mayGoOnAfter(block, r.continuedAt, true)
 }
 
 // stemsFromHandler reports whether the branch runs for the handler of an update. All that it does belongs to that.
@@ -72,15 +69,20 @@ func (b *branch) serves(block *scope) bool {
 // mayGoOn reports whether the branch may start steps while the block finishes. What the block's own function has started
 // after a message may as well be a reminder, or the loser of a race. A refused step is named.
 func (b *branch) mayGoOn(block *scope) bool {
-	switch end := block.finishing; {
+	return b.mayGoOnAfter(block, block.finishing.since, block.finishing.continues)
+}
+
+// mayGoOnAfter is [branch.mayGoOn] for a block whose function has decided on its end at that moment.
+func (b *branch) mayGoOnAfter(block *scope, end moment, continues bool) bool {
+	switch {
 	case b.serves(block):
 		return true
-	case b.accepted.at < block.born || b.timerFired > end.since:
+	case b.accepted.at < block.born || b.timerFired > end:
 		return false
 	case b.isWatchedBy(block.opener):
-		return b.accepted.update && end.continues
+		return b.accepted.update && continues
 	default:
-		return b.accepted.update || end.continues
+		return b.accepted.update || continues
 	}
 }
 

@@ -86,8 +86,9 @@ type running struct {
 	straggling []*Saga
 	// settled counts the futures that are done, to know their order.
 	settled int
-	// continues is true once the orchestrator has called ContinueAsNew.
-	continues bool
+	// continues is true once the orchestrator has called ContinueAsNew, and continuedAt is when it last did.
+	continues   bool
+	continuedAt moment
 	// served is true if the work on a message has gone on since the next input was encoded. Only then is that encoded
 	// again, because other work is stopped at its next step, perhaps in the middle of a change.
 	served bool

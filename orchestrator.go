@@ -379,7 +379,8 @@ func (d orchestrator) continueAsNew(o *Orchestration, in any, opts []ContinueOpt
 	if err := checkVersion(next.version); err != nil {
 		return fmt.Errorf("continue orchestration %q as new: %w", d.name, err)
 	}
-	if o.continues, o.served = true, false; !o.hasOldRules() {
+	o.continuedAt, o.served = nextMoment(), false
+	if o.continues = true; !o.hasOldRules() {
 		o.root.continued = true
 		o.h.Updates().StopHandlers()
 	}

@@ -209,3 +209,39 @@ func TestWorkBeforeTheReturnReachesTheNextInput(t *testing.T) {
 		})
 	}
 }
+
+// A reminder is no work on a message, although the function has taken one before it has set the timer.
+func TestAReminderDoesNotChangeTheNextInput(t *testing.T) {
+	type loan struct{ Round, Cents int }
+	round, opened := reprise.NewOrchestrator[*loan, loan]("round"), reprise.NewEvent[reprise.None]("opened")
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, round, func(o *reprise.Orchestration, l *loan) (loan, error) {
+			if l.Round > 0 {
+				return *l, nil
+			}
+			if _, err := opened.Await(o); err != nil {
+				return loan{}, err
+			}
+			o.Go(func(o *reprise.Orchestration) {
+				if o.Sleep(time.Second) == nil {
+					l.Cents -= 100
+					_ = o.Sleep(time.Hour) // the round ends before the change is complete
+				}
+			})
+			if err := o.Sleep(time.Second / 2); err != nil {
+				return loan{}, err
+			}
+			defer func() { _ = o.Sleep(time.Minute) }() // nothing cancels it
+			l.Round++
+			return loan{}, round.ContinueAsNew(o, l)
+		})
+		api := start(t, r).Client()
+		run, err := client.Run(t.Context(), api, round, &loan{Cents: 1000})
+		mustSucceed(t, err)
+		mustSucceed(t, client.Raise(t.Context(), api, run.ID(), opened, reprise.None{}))
+		if got, err := run.Result(t.Context()); got != (loan{1, 1000}) || err != nil {
+			t.Errorf("the next input is %+v, %v; want 1000 cents", got, err)
+		}
+	})
+}
