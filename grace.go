@@ -85,7 +85,7 @@ func awaitRequests(o *Orchestration, grace time.Duration, all []*future) (wait f
 	if newest != nil && o.h.Rules().Corrected(patches.AwaitsRequests) {
 		step := newest.lastBegun
 		step.Local = true
-		waits = o.h.AwaitStep(step, newest.gaveUp.Add(min(grace, DefaultGrace)), func(bool) { waits = false })
+		waits = o.h.AwaitStep(history.RequestsTimer, step, newest.gaveUp.Add(min(grace, DefaultGrace)), func(bool) { waits = false })
 	}
 	return func() { o.wait(func() bool { return !waits }) }
 }
@@ -164,7 +164,7 @@ func (t *trail) watch(o *Orchestration, a *trailAttempt) {
 			t.whenEnded(t.ended)
 		}
 	}
-	if a.open && o.h.AwaitStep(a.AwaitedStep, until, ended) {
+	if a.open && o.h.AwaitStep("", a.AwaitedStep, until, ended) {
 		t.awaited++
 		a.open = false
 	}

@@ -11,7 +11,8 @@ import (
 // [Handle.Schedule]. AwaitStep decides nothing, and returns false, if the time has passed or the format level is too low.
 //
 // A replay follows the history, whatever the time is. So earlier histories fit, and code may change its time limits.
-func (h *Handle) AwaitStep(step history.AwaitedStep, until time.Time, ended func(notBegun bool)) bool {
+// Only the name tells it apart from another wait for the same step.
+func (h *Handle) AwaitStep(name string, step history.AwaitedStep, until time.Time, ended func(notBegun bool)) bool {
 	h.checkUse("wait for a step")
 	x := h.x
 	timer := &history.TimerCreated{FireAt: history.StoredTime(until), Step: &step}
@@ -22,14 +23,17 @@ func (h *Handle) AwaitStep(step history.AwaitedStep, until time.Time, ended func
 		if x.replay.cursor >= len(x.replay.recorded) {
 			return false
 		}
-		recorded, ok := x.replay.recorded[x.replay.cursor].Body.(*history.TimerCreated)
-		if !ok || recorded.Step == nil || recorded.Step.TaskID != step.TaskID {
+		e := x.replay.recorded[x.replay.cursor]
+		recorded, ok := e.Body.(*history.TimerCreated)
+		if !ok || recorded.Step == nil || recorded.Step.TaskID != step.TaskID || e.TimerName() != name {
 			return false
 		}
 		timer.FireAt = recorded.FireAt
 	case !until.After(x.now):
 		return false
 	}
+	x.notes.timer = name
+	defer func() { x.notes.timer = "" }()
 	h.start(timer, &Promise{kind: timerPromise, settled: func(p *Promise) { ended(p.notBegun) }})
 	return true
 }

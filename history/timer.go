@@ -47,6 +47,9 @@ type AwaitedStep struct {
 	Local bool `json:"local,omitempty"`
 }
 
+// RequestsTimer names the grace for the requests of an [AwaitedStep]. That for its functions has no name. It is stored.
+const RequestsTimer = "wait for requests"
+
 // StepRunsOn is the state of a timer that is the grace of an [AwaitedStep]. The reason names the step.
 const StepRunsOn CauseState = "step-runs-on"
 

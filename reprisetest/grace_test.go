@@ -214,6 +214,40 @@ func TestUndoWaitsForARequestThatItsStepHasGivenUp(t *testing.T) {
 	}
 }
 
+// The second failure is directly followed by the timer of its undo. A replay must still give the code the failure first.
+func TestReplayOfAWaitForRequests(t *testing.T) {
+	for name, step := range map[string]reprise.Doer[string, int]{"activity": graceCharge, "local activity": graceCharge.With(reprise.Local())} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				var b graceBank
+				n := start(t, b.registry(newRules, func(o *reprise.Orchestration, in string) (_ int, err error) {
+					var saga reprise.Saga
+					defer saga.Compensate(o, &err)
+					for range 2 {
+						charged := reprise.Step(o, &saga, step, graceRefund, in)
+						if _, err := charged.Await(o); err != nil {
+							o.Go(func(o *reprise.Orchestration) { o.Timer(time.Second) })
+							if err := saga.Undo(o, charged); err != nil {
+								return 0, err
+							}
+						}
+					}
+					return 1, o.Sleep(time.Hour)
+				}))
+				run, err := client.Run(t.Context(), n.Client(), graceOrder, "unknown unknown")
+				mustSucceed(t, err)
+				time.Sleep(10 * time.Minute) // simulated; both undos have ended
+				n.killCode()
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
+				defer cancel()
+				if _, err := run.Result(ctx); err != nil || strings.Join(b.read(), " ") != "begin refund begin refund" {
+					t.Errorf("got %q; error: %v", b.read(), err)
+				}
+			})
+		})
+	}
+}
+
 func TestAwaitEndUnderOldRules(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		var b graceBank
