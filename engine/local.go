@@ -46,6 +46,8 @@ type LocalTask struct {
 	Uncommitted bool
 	// Announced is set if the history says that this attempt begins.
 	Announced bool
+	// Interrupted is set if this attempt may have begun before a rewind.
+	Interrupted bool
 	// Key is the [history.TaskKey] for its idempotency key. RunLocal sets it.
 	Key string
 	// Compare recognizes Input after a rewind. Nil: only equal bytes are the same input.
@@ -98,7 +100,7 @@ func (lo *Locals) RunLocal(task *LocalTask) (history.Payload, *history.Failure) 
 	release := lo.x.checklist.keepLocalInForce(task)
 	defer release()
 	run := task.LocalTaskRun
-	task.Announced = false
+	task.Announced, task.Interrupted = false, false
 	ends := lo.localEnds(task, &run)
 	if !ends && task.ListIfRunning { // the leader has no row for it
 		release := lo.x.checklist.KeepForForcedEnd(history.StepToCheck{Step: "activity " + strconv.Quote(task.Name), TaskID: task.ID, Cause: history.OutcomeUnknown})
@@ -108,6 +110,7 @@ func (lo *Locals) RunLocal(task *LocalTask) (history.Payload, *history.Failure) 
 		lo.x.inputs.recallBegin(task)
 		lo.pauseBefore(task.Name)
 		task.commitsFirst, task.Announced = true, lo.pause.committed
+		task.Interrupted = task.Interrupted || lo.pause.interrupted
 	}
 	lo.x.handle.decide(&run)
 	lo.x.inputs.recallRun(task)

@@ -20,6 +20,8 @@ type pause struct {
 	// committed is set if the last pause has ended in an episode in which nothing arrived. A leader asks for that
 	// only after the commit. A rewind and a fork end a pause, too, but may not be committed themselves.
 	committed bool
+	// interrupted is set if a rewind has ended the last pause, and the attempt behind it may have begun before that.
+	interrupted bool
 	// noteBytes is the size of the notes of the local attempts in this episode.
 	noteBytes int
 	// localTime is how long those attempts have taken.
@@ -54,7 +56,7 @@ func (lo *Locals) pauseWith(patch string) {
 	if r := lo.x.replay; r.active {
 		lo.x.kept.decisions.again = lo.x.noteOf(r.recorded[r.cursor-1]).Again
 	}
-	lo.pause.active = true
+	lo.pause.active, lo.pause.interrupted = true, false
 	lo.x.block()
 }
 
@@ -63,7 +65,9 @@ func (lo *Locals) pauseWith(patch string) {
 func (lo *Locals) endPause(arrived []history.Event) {
 	goesOn := len(arrived) == 1
 	for lo.x.applied < len(arrived) && isUnnoticed(arrived[lo.x.applied]) {
-		goesOn = goesOn || arrived[lo.x.applied].Body.Kind() == history.KindExecutionRewound
+		if b, ok := arrived[lo.x.applied].Body.(*history.ExecutionRewound); ok {
+			goesOn, lo.pause.interrupted = true, b.Fork == "" && lo.x.hasStrays(arrived[lo.x.applied])
+		}
 		lo.x.apply(arrived[lo.x.applied])
 		lo.x.applied++
 	}

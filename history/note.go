@@ -20,7 +20,7 @@ type Note struct {
 	// Local is set on a [LocalTaskRun].
 	Local *LocalNote
 	// Strays is set on the outcome of a sub-orchestration. It is also set on the success of an activity
-	// whose earlier attempt may still run.
+	// whose earlier attempt may still run, and on a rewind that goes on with a local attempt which may have begun.
 	Strays []Stray
 	// InSaga is set on the decision for a child if a saga has begun a step before, and on the message that starts any
 	// awaited child. Only release 0.6 reads it.

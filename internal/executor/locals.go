@@ -50,7 +50,7 @@ func (e *Orchestrators) locals(ctx context.Context, t *turn, kept *keptExecution
 			return nil, nil, why.Mark(contract.Because(contract.ErrCodec, fmt.Sprintf("local activity %q: %s", task.Name, f.Message)))
 		}
 		// Only the leader, or the copy of the execution that has paused, can know that nothing has run since.
-		mayRepeat := task.Announced && !kept.paused && !req.Untried
+		mayRepeat := task.Announced && !kept.paused && !req.Untried || task.Interrupted
 		if result.Failure != nil && (mayRepeat || call.attempt.runsOn()) {
 			result.Failure = result.Failure.AsRunningOn()
 		}

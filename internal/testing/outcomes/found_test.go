@@ -442,3 +442,11 @@ func TestPurgeAfterAReplacedRun(t *testing.T) {
 		{Do: Raise, With: features{AtEnd, ByOutbox}}, {Do: RunAndRaise}, {Do: Raise, With: features{Purged}},
 	}}}})
 }
+
+// The first attempt has acted, and no event has its outcome. The service declines the second.
+func TestRewindRemembersALocalAttemptThatHasBegun(t *testing.T) {
+	begun := Step{Do: Charge, With: features{Local, Hangs, Declined}, Fates: []Fate{{Do: Terminate, At: Acted}}}
+	for _, with := range []features{{Overrules}, {Overrules, Workers}} {
+		check(t, Case{With: with, Programs: []Program{{Then: []Repair{{Do: Rewind}}, Steps: []Step{begun}}}})
+	}
+}

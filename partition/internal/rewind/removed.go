@@ -53,6 +53,9 @@ func (w *Plan) Note() (n history.Note, err error) {
 	n.Times = n.Times[:min(len(n.Times), history.MaxRewoundTimes)]
 	slices.SortStableFunc(n.Removed, func(x, y history.RemovedStep) int { return lastEvent(x).Time.Compare(lastEvent(y).Time) })
 	fitRemoved(&n)
+	if pause, _ := w.Past.openLocal(); pause != nil && pause.Row < w.Cut {
+		n.Strays = []history.Stray{{}}
+	}
 	err = w.noteLostKeys(&n)
 	return n, err
 }
