@@ -54,7 +54,11 @@ func begunBy(body history.Body) (s subject, lasts bool) {
 }
 
 // nameTimer adds the name that the code has given to a timer, if any.
-func (s *subject) nameTimer(e history.Event) { s.name += optional(" ", e.TimerName()) }
+func (s *subject) nameTimer(e history.Event) {
+	if timer, ok := e.Body.(*history.TimerCreated); ok && timer.Step == nil {
+		s.name += optional(" ", e.TimerName())
+	}
+}
 
 func lockOf(entities []history.InstanceID) subject {
 	switch len(entities) {
