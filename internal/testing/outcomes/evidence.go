@@ -334,7 +334,8 @@ func (o *order) readAccount(e *evidence) error {
 	before := e.booked
 	e.booked, e.points = nil, a.Profile.Points
 	for i, entry := range a.Entries {
-		f := effect{request: request{call: call{Path: entry.Path}, instance: entry.Instance, life: e.lifeAt(entry.At)}, receipt: entry.Receipt, void: entry.Void, voided: e.lifeAt(entry.VoidAt)}
+		f := effect{request: request{call: call{Path: entry.Path}, instance: entry.Instance, life: e.lifeAt(entry.At), from: entry.At}, receipt: entry.Receipt}
+		f.void, f.voided, f.voidedAt = entry.Void, e.lifeAt(entry.VoidAt), entry.VoidAt
 		if i < len(before) {
 			if f.life = before[i].life; before[i].void {
 				f.voided = before[i].voided
