@@ -233,7 +233,7 @@ func (o *Orchestration) WaitUntilCanceled() error {
 	return o.Sleep(math.MaxInt64) // something durable, so that the wait is no deadlock
 }
 
-// wait is a wait within a piece of work. One that may end by stopping its branch uses the handle.
+// wait waits, and then calls proceed. A wait that the end of a block may cut off must call Handle.Wait instead.
 func (o *Orchestration) wait(ready func() bool) {
 	o.h.Wait(ready)
 	o.proceed()
