@@ -140,6 +140,7 @@ func (d *damagedFiles) retire(err error) bool {
 	if !pebble.IsCorruptionError(err) || h.cfg.Network == nil || h.hasOnlyCopy() { // a [Stopped] has no network
 		return false
 	}
+	h.cause.CompareAndSwap(nil, &err)
 	if !h.mute.Swap(true) {
 		d.retired.Store(true)
 		h.cfg.Logger.Error("stopped all replicas of this node, because they need a damaged file", "files", h.DamagedFiles(), "repair", h.repair(), "error", err.Error())

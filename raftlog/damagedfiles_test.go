@@ -297,6 +297,45 @@ func TestQuickFlushesRetireTheHost(t *testing.T) {
 	}
 }
 
+// Open deletes scratch rows, and so flushes a store whose compactions fail again.
+func TestHostRetiresWhileItOpens(t *testing.T) {
+	reopen := func(t *testing.T, n *testNode) (path string, _ error) {
+		path = n.fill("state", "row", 20)
+		n.flipAt(path, 50)
+		for !n.host.isAboutToStall() {
+			state := n.host.state
+			if err := errors.Join(state.Delete(groupStart(1), pebble.NoSync), state.Set(groupStart(scratchGroup), nil, pebble.NoSync), state.Flush()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.crash(0)
+		n.fs = errorfs.Wrap(n.disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpRemoveAll {
+				synctest.Wait() // until a compaction has failed
+			}
+			return nil
+		}))
+		return path, n.tryOpen()
+	}
+	withLeaderOfThree(t, nil, func(t *testing.T, _, n *testNode) {
+		path, err := reopen(t, n)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.tryStart(1); !errors.Is(err, ErrDamaged) {
+			t.Errorf("start: %v", err)
+		}
+		n.wantDamaged(true, path)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, nil, "a")
+		c.bootstrap(1)
+		if path, err := reopen(t, c.nodes["a"]); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), path) {
+			t.Errorf("open of the only copy: %v", err)
+		}
+	})
+}
+
 func TestStartWithADamagedFile(t *testing.T) {
 	for _, at := range []struct {
 		store   string

@@ -181,16 +181,10 @@ func (h *Host) Start(g GroupID, lead func(ctx context.Context, l *Leadership)) (
 		return nil, fmt.Errorf("start group %d: %w: %s", g, ErrDamaged, reason)
 	}
 	group, err := newGroup(h, g, lead)
-	if cause := h.cause.Load(); err == nil && cause != nil { // Raft hears of no damaged entry
-		group.close()
-		err = *cause
-	}
-	if h.files.retire(err) {
-		err = fmt.Errorf("%w: %w", ErrDamaged, err)
-	} else if pebble.IsCorruptionError(err) {
-		err = h.corrupt("stores", err)
-	}
-	if err != nil {
+	if err = h.startError(err); err != nil {
+		if group != nil { // Raft hears of no damaged entry
+			group.close()
+		}
 		return nil, fmt.Errorf("start group %d: %w", g, err)
 	}
 	h.mu.Lock()
@@ -198,6 +192,21 @@ func (h *Host) Start(g GroupID, lead func(ctx context.Context, l *Leadership)) (
 	h.log.transit.groups.Store(int64(len(h.groups)))
 	h.mu.Unlock()
 	return group, nil
+}
+
+// startError returns why the host or a replica cannot start, or nil. If the host has failed, that is the reason, and
+// err only follows from it. The result is ErrDamaged if the host has retired.
+func (h *Host) startError(err error) error {
+	if cause := h.cause.Load(); cause != nil {
+		err = *cause
+	}
+	switch {
+	case h.files.retire(err):
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	case pebble.IsCorruptionError(err):
+		return h.corrupt("stores", err)
+	}
+	return err
 }
 
 // group returns a running group, or nil.
