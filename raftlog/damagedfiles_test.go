@@ -297,6 +297,18 @@ func TestQuickFlushesRetireTheHost(t *testing.T) {
 	}
 }
 
+func TestStartSaysWhyTheHostHasEnded(t *testing.T) {
+	withLeaderOfThree(t, nil, func(t *testing.T, _, n *testNode) {
+		n.stop()
+		n.open()
+		n.host.end(pebble.ErrCorruption)
+		<-n.fatal
+		if err := n.tryStart(1); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("start: %v", err)
+		}
+	})
+}
+
 // Open deletes scratch rows, and so flushes a store whose compactions fail again.
 func TestHostRetiresWhileItOpens(t *testing.T) {
 	reopen := func(t *testing.T, n *testNode) (path string, _ error) {

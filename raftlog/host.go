@@ -171,8 +171,8 @@ func (h *Host) Bootstrap(g GroupID, servers []ServerID) error {
 // with the leadership, and the next leadership begins only after lead has returned.
 func (h *Host) Start(g GroupID, lead func(ctx context.Context, l *Leadership)) (*Group, error) {
 	defer h.claim(g)()
-	if h.ended() && !h.files.retired.Load() {
-		return nil, ErrClosed
+	if h.ended() {
+		return nil, fmt.Errorf("start group %d: %w", g, h.startError(ErrClosed))
 	}
 	if h.group(g) != nil {
 		return nil, fmt.Errorf("start group %d: its replica is already running", g)
@@ -201,7 +201,7 @@ func (h *Host) startError(err error) error {
 		err = *cause
 	}
 	switch {
-	case h.files.retire(err):
+	case !h.ending.Load() && h.files.retire(err):
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	case pebble.IsCorruptionError(err):
 		return h.corrupt("stores", err)
