@@ -86,8 +86,7 @@ type running struct {
 	straggling []*Saga
 	// settled counts the futures that are done, to know their order.
 	settled int
-	// continues is true once the orchestrator has called ContinueAsNew, and continuedAt is when it last did.
-	continues   bool
+	// continuedAt is when the orchestrator last called ContinueAsNew; 0: it has not.
 	continuedAt moment
 	// served is true if the work on a message has gone on since the next input was encoded. Only then is that encoded
 	// again, because other work is stopped at its next step, perhaps in the middle of a change.

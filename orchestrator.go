@@ -95,14 +95,14 @@ func (d orchestrator) program(r *Registry, fn function[*Orchestration]) engine.P
 			h.ContinueAsNew(next.input, next.version)
 			return nil, nil
 		}
-		if err == nil && o.continues && !o.hasOldRules() { // the old rules fail below, and undo nothing
+		if err == nil && o.continuedAt != 0 && !o.hasOldRules() { // the old rules fail below, and undo nothing
 			err = errNotReturned
 		}
 		if err != nil && o.succeeded && len(o.kept) > 0 && h.Rules().Corrected(patches.UndoesAfterSuccess) {
 			engine.CallUser(func() { err = o.undoKept(err) })
 		} else if err != nil {
 			err = o.withKept(err)
-		} else if o.continues && h.Rules().Corrected(patches.MustReturn) {
+		} else if o.continuedAt != 0 && h.Rules().Corrected(patches.MustReturn) {
 			err = errNotReturned
 		}
 		if err != nil {
@@ -380,7 +380,7 @@ func (d orchestrator) continueAsNew(o *Orchestration, in any, opts []ContinueOpt
 		return fmt.Errorf("continue orchestration %q as new: %w", d.name, err)
 	}
 	o.continuedAt, o.served = nextMoment(), false
-	if o.continues = true; !o.hasOldRules() {
+	if !o.hasOldRules() {
 		o.root.continued = true
 		o.h.Updates().StopHandlers()
 	}
