@@ -78,6 +78,28 @@ func TestWhichChangesReachTheNextInput(t *testing.T) {
 			},
 			loan{1, 900, 3, "Main Street"},
 		},
+		"not that value beside a coroutine that has only followed a message": {
+			func(o *reprise.Orchestration, l *loan) error {
+				o.Go(func(o *reprise.Orchestration) { followMoves(o, l) })
+				_, err := repaid.Await(o)
+				o.Go(func(o *reprise.Orchestration) { _, _ = mail.Call(o, l.Address) })
+				return errors.Join(err, o.WaitUntil(func() bool { return l.Unmailed < 10 }))
+			},
+			loan{1, 1000, 3, "Main Street"},
+		},
+		"not the change before the refused step of another coroutine": {
+			func(o *reprise.Orchestration, l *loan) error {
+				_, err := repaid.Await(o)
+				o.Go(func(o *reprise.Orchestration) {
+					if _, err := mail.Call(o, l.Address); err == nil {
+						l.Unmailed--
+						o.Go(func(o *reprise.Orchestration) { _, _ = mail.Call(o, l.Address) })
+					}
+				})
+				return errors.Join(err, o.WaitUntil(func() bool { return l.Unmailed < 10 }))
+			},
+			loan{1, 1000, 3, "Main Street"},
+		},
 		"the work on a message that has waited for a lock": {
 			func(o *reprise.Orchestration, l *loan) error {
 				var mu reprise.Mutex
