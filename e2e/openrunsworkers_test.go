@@ -156,13 +156,25 @@ func (l *sagaLoad) runOne(n int64) {
 		l.t.Errorf("%s: %v", id, err)
 		return
 	}
-	if in.Failure != nil && in.Failure.OutcomeUnclear() { // an attempt of x was lost, and may have acted
+	if status == history.Failed && l.hasUnclearStep(history.InstanceID(id)) { // an attempt of x was lost, and may have acted
 		statement = "a b -x -b -a"
 		l.t.Logf("%s has lost an attempt of its declined step", id)
 	}
 	if got := l.bank.statement(id); in.Status != status || got != statement {
 		l.t.Errorf("%s is %v and has booked %q; want %v and %q", id, in.Status, got, status, statement)
 	}
+}
+
+// hasUnclearStep reads the history, because Microsoft's SDK does not pass an unknown outcome on to the failure of the run.
+func (l *sagaLoad) hasUnclearStep(id history.InstanceID) bool {
+	for e, err := range l.api.History(l.ctx, id, "") {
+		if err != nil {
+			l.t.Errorf("history of %s: %v", id, err)
+		} else if failed, ok := e.Body.(*history.TaskFailed); ok && failed.Failure.OutcomeUnclear() {
+			return true
+		}
+	}
+	return false
 }
 
 // roll gives the nodes each program in turn, one node after the other. Sagas must end between two nodes.
