@@ -149,6 +149,22 @@ func (d *damagedFiles) retire(err error) bool {
 	return true
 }
 
+// startError returns why the host or a replica cannot start, or nil. If the host has failed, that is the reason, and
+// err only follows from it. The result is ErrDamaged if the host has retired.
+func (d *damagedFiles) startError(err error) error {
+	h := d.host
+	if cause := h.cause.Load(); cause != nil {
+		err = *cause
+	}
+	switch {
+	case !h.ending.Load() && d.retire(err):
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	case pebble.IsCorruptionError(err):
+		return h.corrupt("stores", err)
+	}
+	return err
+}
+
 // run watches the stores while files are damaged, and stops the replicas when the host has retired.
 func (d *damagedFiles) run() {
 	h := d.host

@@ -172,7 +172,7 @@ func (h *Host) Bootstrap(g GroupID, servers []ServerID) error {
 func (h *Host) Start(g GroupID, lead func(ctx context.Context, l *Leadership)) (*Group, error) {
 	defer h.claim(g)()
 	if h.ended() {
-		return nil, fmt.Errorf("start group %d: %w", g, h.startError(ErrClosed))
+		return nil, fmt.Errorf("start group %d: %w", g, h.files.startError(ErrClosed))
 	}
 	if h.group(g) != nil {
 		return nil, fmt.Errorf("start group %d: its replica is already running", g)
@@ -181,7 +181,7 @@ func (h *Host) Start(g GroupID, lead func(ctx context.Context, l *Leadership)) (
 		return nil, fmt.Errorf("start group %d: %w: %s", g, ErrDamaged, reason)
 	}
 	group, err := newGroup(h, g, lead)
-	if err = h.startError(err); err != nil {
+	if err = h.files.startError(err); err != nil {
 		if group != nil { // Raft hears of no damaged entry
 			group.close()
 		}
@@ -192,21 +192,6 @@ func (h *Host) Start(g GroupID, lead func(ctx context.Context, l *Leadership)) (
 	h.log.transit.groups.Store(int64(len(h.groups)))
 	h.mu.Unlock()
 	return group, nil
-}
-
-// startError returns why the host or a replica cannot start, or nil. If the host has failed, that is the reason, and
-// err only follows from it. The result is ErrDamaged if the host has retired.
-func (h *Host) startError(err error) error {
-	if cause := h.cause.Load(); cause != nil {
-		err = *cause
-	}
-	switch {
-	case !h.ending.Load() && h.files.retire(err):
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
-	case pebble.IsCorruptionError(err):
-		return h.corrupt("stores", err)
-	}
-	return err
 }
 
 // group returns a running group, or nil.
