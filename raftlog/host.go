@@ -109,10 +109,11 @@ func (h *Host) end(err error) {
 	if h.ending.Swap(true) {
 		return
 	}
+	reported := err // others may read err through cause
 	if pebble.IsCorruptionError(err) || errors.Is(err, entryfiles.ErrLost) {
-		err = h.corrupt("stores", err)
+		reported = h.corrupt("stores", err)
 	}
-	h.cfg.OnFatal(fmt.Errorf("node %s: %w", h.cfg.Self, err))
+	h.cfg.OnFatal(fmt.Errorf("node %s: %w", h.cfg.Self, reported))
 }
 
 // failed reports whether the host is mute.
