@@ -44,6 +44,17 @@ func (r *running) woken() {
 	r.proceed()
 }
 
+// proceed is called when the running branch begins or goes on, and knows whether it is stopped. If it works on a message,
+// it may now change the input of the next execution.
+func (r *running) proceed() {
+	if r.continuedAt == 0 || r.h.ReadOnly() {
+		return
+	}
+	b := r.branch()
+	block := b.scope.find(func(s *scope) bool { return s == r.root || s.finishing != nil && s.finishing.continues })
+	r.served = r.served || b != &r.main && b.stopped == nil && b.mayGoOnAfter(block, r.continuedAt, true)
+}
+
 // stemsFromHandler reports whether the branch runs for the handler of an update. All that it does belongs to that.
 func (b *branch) stemsFromHandler() bool {
 	return b.accepted.holder != nil && b.accepted.holder.isHandler()
@@ -197,8 +208,7 @@ func (r *running) stop(err *CanceledError, at stage) {
 	}
 	block := b.home.finishingBlock()
 	counts := !b.home.inBackground() || block != nil && block.finishing.servesInBackground && b.serves(block)
-	b.stopped, r.late.stopped = err, true
-	if b.losesWork(err, at) && !b.named && counts {
+	if b.stopped = err; b.losesWork(err, at) && !b.named && counts {
 		b.named = true
 		r.askForCheck(history.StepToCheck{Step: "the work of " + b.accepted.what, TaskID: history.NoID, Cause: history.Unfinished}, nil)
 	} else if b.dropsMessage(err, at) {

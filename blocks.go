@@ -80,10 +80,10 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 			ended = tooSlow(s.born)
 		}
 	}
-	if r.late.changesInput(ended == errReturned && len(s.inner) == 0) {
+	if r.served {
 		if next, ok := errors.AsType[*continuation](searchable(err)); ok {
 			next.refresh()
-			r.late.served, r.late.ended = false, false
+			r.served = false
 		}
 	}
 	if s.cancel(ended); !s.isEmpty() {

@@ -89,7 +89,6 @@ func (r *running) runBranch(b *branch, fn func()) {
 	r.h.AsBranch(b, func() {
 		r.proceed()
 		fn()
-		r.noteEnd(b)
 	})
 }
 

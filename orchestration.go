@@ -88,7 +88,9 @@ type running struct {
 	settled int
 	// continuedAt is when the orchestrator last called ContinueAsNew; 0: it has not.
 	continuedAt moment
-	late        lateWork
+	// served is true if the work on a message has gone on since the next input was encoded. Only then is that encoded
+	// again, because other work is stopped at its next step, perhaps in the middle of a change.
+	served bool
 	// succeeded is true once the orchestrator's own function has returned no error.
 	succeeded bool
 	// kept has the sagas that the orchestrator's own function has kept because of its success.

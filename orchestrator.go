@@ -379,7 +379,7 @@ func (d orchestrator) continueAsNew(o *Orchestration, in any, opts []ContinueOpt
 	if err := checkVersion(next.version); err != nil {
 		return fmt.Errorf("continue orchestration %q as new: %w", d.name, err)
 	}
-	o.continuedAt, o.late = nextMoment(), lateWork{}
+	o.continuedAt, o.served = nextMoment(), false
 	if !o.hasOldRules() {
 		o.root.continued = true
 		o.h.Updates().StopHandlers()

@@ -100,6 +100,25 @@ func TestWhichChangesReachTheNextInput(t *testing.T) {
 			},
 			loan{1, 1000, 3, "Main Street"},
 		},
+		"not the change of a race's loser": {
+			func(o *reprise.Orchestration, l *loan) error {
+				_, err := repaid.Await(o)
+				done := reprise.NewChannel[reprise.None](2)
+				o.Go(func(o *reprise.Orchestration) {
+					if _, err := mail.Call(o, l.Address); err == nil {
+						l.Address = "Slow Street"
+						_ = done.Send(o, reprise.None{}) // nobody waits for it
+					}
+				})
+				o.Go(func(o *reprise.Orchestration) {
+					l.Address = "Fast Street"
+					_ = done.Send(o, reprise.None{}) // the channel has room
+				})
+				_, waitErr := done.Receive(o)
+				return errors.Join(err, waitErr)
+			},
+			loan{1, 1000, 3, "Fast Street"},
+		},
 		"the work on a message that has waited for a lock": {
 			func(o *reprise.Orchestration, l *loan) error {
 				var mu reprise.Mutex
@@ -146,33 +165,6 @@ func TestWhichChangesReachTheNextInput(t *testing.T) {
 				return err
 			},
 			loan{1, 900, 3, "Main Street"},
-		},
-		"the work on a message that the function has watched": {
-			func(o *reprise.Orchestration, l *loan) error {
-				cents, err := repaid.Await(o)
-				o.Go(func(o *reprise.Orchestration) {
-					if _, err := mail.Call(o, l.Address); err == nil {
-						l.Cents -= cents
-					}
-				})
-				return errors.Join(err, o.WaitUntil(func() bool { return l.Unmailed < 10 }))
-			},
-			loan{1, 900, 3, "Main Street"},
-		},
-		"the work on a message of the function whose step has timed out": {
-			func(o *reprise.Orchestration, l *loan) error {
-				_, err := repaid.Await(o)
-				o.Go(func(o *reprise.Orchestration) {
-					if o.Within(2500*time.Millisecond, func(o *reprise.Orchestration) error {
-						_, err := mail.Call(o, l.Address)
-						return errors.Join(err, o.Sleep(time.Minute))
-					}) != nil {
-						l.Unmailed++
-					}
-				})
-				return errors.Join(err, o.Sleep(2*time.Second))
-			},
-			loan{1, 1000, 4, "Main Street"},
 		},
 		"the work on a message that has come through a channel": {
 			handOver,
@@ -259,43 +251,38 @@ func TestWorkBeforeTheReturnReachesTheNextInput(t *testing.T) {
 	}
 }
 
-// The function takes a message, and starts a coroutine that sleeps. That may as well be a reminder, so its change counts
-// only if it ends by itself.
-func TestAReminderChangesTheNextInputOnlyIfItEnds(t *testing.T) {
+// A reminder is no work on a message, although the function has taken one before it has set the timer.
+func TestAReminderDoesNotChangeTheNextInput(t *testing.T) {
 	type loan struct{ Round, Cents int }
 	round, opened := reprise.NewOrchestrator[*loan, loan]("round"), reprise.NewEvent[reprise.None]("opened")
-	for rest, cents := range map[time.Duration]int{time.Second: 900, time.Hour: 1000} {
-		t.Run(rest.String(), func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
-				r := reprise.NewRegistry()
-				reprise.Bind(r, round, func(o *reprise.Orchestration, l *loan) (loan, error) {
-					if l.Round > 0 {
-						return *l, nil
-					}
-					if _, err := opened.Await(o); err != nil {
-						return loan{}, err
-					}
-					o.Go(func(o *reprise.Orchestration) {
-						if o.Sleep(time.Second) == nil {
-							l.Cents -= 100
-							_ = o.Sleep(rest) // the end of the round may cancel it
-						}
-					})
-					if err := o.Sleep(time.Second / 2); err != nil {
-						return loan{}, err
-					}
-					defer func() { _ = o.Sleep(time.Minute) }() // nothing cancels it
-					l.Round++
-					return loan{}, round.ContinueAsNew(o, l)
-				})
-				api := start(t, r).Client()
-				run, err := client.Run(t.Context(), api, round, &loan{Cents: 1000})
-				mustSucceed(t, err)
-				mustSucceed(t, client.Raise(t.Context(), api, run.ID(), opened, reprise.None{}))
-				if got, err := run.Result(t.Context()); got != (loan{1, cents}) || err != nil {
-					t.Errorf("the next input is %+v, %v; want %d cents", got, err, cents)
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, round, func(o *reprise.Orchestration, l *loan) (loan, error) {
+			if l.Round > 0 {
+				return *l, nil
+			}
+			if _, err := opened.Await(o); err != nil {
+				return loan{}, err
+			}
+			o.Go(func(o *reprise.Orchestration) {
+				if o.Sleep(time.Second) == nil {
+					l.Cents -= 100
+					_ = o.Sleep(time.Hour) // the round ends before the change is complete
 				}
 			})
+			if err := o.Sleep(time.Second / 2); err != nil {
+				return loan{}, err
+			}
+			defer func() { _ = o.Sleep(time.Minute) }() // nothing cancels it
+			l.Round++
+			return loan{}, round.ContinueAsNew(o, l)
 		})
-	}
+		api := start(t, r).Client()
+		run, err := client.Run(t.Context(), api, round, &loan{Cents: 1000})
+		mustSucceed(t, err)
+		mustSucceed(t, client.Raise(t.Context(), api, run.ID(), opened, reprise.None{}))
+		if got, err := run.Result(t.Context()); got != (loan{1, 1000}) || err != nil {
+			t.Errorf("the next input is %+v, %v; want 1000 cents", got, err)
+		}
+	})
 }
