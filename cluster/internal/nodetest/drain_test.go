@@ -179,6 +179,7 @@ func TestWorkersLeaveADrainedNode(t *testing.T) {
 			t.Errorf("the worker gets %v and %v, want an activity and an episode", a, b)
 		}
 		undoDrain(w, "n2", "n2")
+		pass(time.Second) // n2 may still be storing its new layout; unlike this worker, a real one connects again
 		w.puppet("n2", workers.Hello{})
 	})
 }
