@@ -3,6 +3,7 @@
 package reprisetest_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -442,4 +443,61 @@ func TestRemovedStepsStayVisible(t *testing.T) {
 			t.Errorf("the history has %d of 2 failed shipments", shipments)
 		}
 	})
+}
+
+// The redo of the first step starts the time limit of an inner saga again. That saga has undone its late step before.
+func TestStepThatRunsAgainIsUndoneAgain(t *testing.T) {
+	gift := reprise.NewActivity[string, string]("kiosk.gift")
+	again := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return time.Hour, true })
+	for name, c := range map[string]struct {
+		step    reprise.Doer[string, string]
+		takes   time.Duration // after the rewind
+		effects string
+	}{
+		"late again":               {gift, 2 * time.Second, "stock gift -gift ship"},
+		"in time":                  {gift, 0, "stock gift ship"},
+		"late again, from a retry": {gift.With(again), 2 * time.Second, "stock gift -gift ship"},
+		"in time, from a retry":    {gift.With(again), 0, "stock gift ship"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var w *kiosk
+				var rewound atomic.Bool
+				r := reprise.NewRegistry()
+				reprise.Bind(r, gift, func(ctx context.Context, in string) (string, error) {
+					if key := reprise.Attempt(ctx).Key; rewound.Load() {
+						time.Sleep(c.takes) // simulated
+						_, err := w.act(key, in)
+						return in, cmp.Or(err, ctx.Err())
+					} else if !strings.Contains(name, "retry") {
+						<-ctx.Done()
+					}
+					return "", reprise.ErrOutcomeUnknown // the request is lost
+				})
+				w = newKioskIn(r, t, mayPark(startInNode), func(o *reprise.Orchestration, s *reprise.Saga) error {
+					if _, err := reprise.Step(o, s, kioskDo, kioskUndo, "stock").Await(o); err != nil {
+						return err
+					}
+					_ = o.Within(time.Second, func(o *reprise.Orchestration) (err error) { // the order needs no gift
+						var inner reprise.Saga
+						defer inner.Compensate(o, &err)
+						_, err = reprise.Step(o, &inner, c.step, kioskUndo, "gift").Await(o)
+						return err
+					})
+					_, err := kioskDo.Call(o, "ship")
+					return err
+				}, "ship")
+				w.fails(kioskOrder, "stock -gift -stock")
+				w.breaks()
+				rewound.Store(true)
+				opts := decide(history.RunAgain, gift.Name())
+				opts.Undone = history.RedoUndone
+				succeeds(t, w.Client().RewindWith(t.Context(), "order", opts))
+				if state := settles(t, w.Client()); state != history.Completed.String() {
+					t.Fatalf("the order is %s, with the effects %q", state, w.effects)
+				}
+				w.ends("order", nil, history.Completed, c.effects)
+			})
+		})
+	}
 }

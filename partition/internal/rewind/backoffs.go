@@ -14,28 +14,37 @@ type backOff struct {
 
 // findBackOffs sets [Decision].backOff.
 func (w *Plan) findBackOffs() {
+	for d, b := range w.Past.backOffs(w.Cut) {
+		d.backOff = b
+	}
+}
+
+// backOffs returns what has followed each try that may be retried.
+func (p *Past) backOffs(cut int64) map[*Decision]backOff {
 	timers, due, noted := make(map[int64]backOff), make(map[*Decision]bool), false
-	for _, d := range w.Past.InDecidedOrder() {
+	for _, d := range p.InDecidedOrder() {
 		if noted = noted || !d.Seed().IsZero(); d.Body.Kind() != history.KindTimerCreated {
 			continue
 		}
-		timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(w.Cut), retryDue: timers[d.Row].retryDue || d.Outcome == nil}
-		if try := w.Past.Decisions[d.ID-d.sinceTry]; d.sinceTry > 0 && try != nil {
+		timers[d.Row] = backOff{atCut: timers[d.Row].atCut || d.IsOpen(cut), retryDue: timers[d.Row].retryDue || d.Outcome == nil}
+		if try := p.Decisions[d.ID-d.sinceTry]; d.sinceTry > 0 && try != nil {
 			last := try.lastTry() // a cancellation may have come between the back-off of a local activity and its next try
 			due[last] = due[last] || d.Outcome == nil || last.Local != nil && last.ID < d.ID
 		}
 	}
-	for _, d := range w.Past.Decisions {
+	all := make(map[*Decision]backOff)
+	for _, d := range p.Decisions {
 		if !d.IsStep() || !d.mayRetry() || d.Void {
 			continue
 		}
 		row := d.EndedIn()
-		if _, found := timers[row]; !found && d.Local != nil && (history.Episode{Decided: w.Past.Rows[row]}).Paused() {
+		if _, found := timers[row]; !found && d.Local != nil && (history.Episode{Decided: p.Rows[row]}).Paused() {
 			row++
 		}
 		guessed := !noted || d.keyed != nil
-		d.backOff = backOff{timers[row].atCut, timers[row].retryDue && guessed || due[d]}
+		all[d] = backOff{timers[row].atCut, timers[row].retryDue && guessed || due[d]}
 	}
+	return all
 }
 
 // MayBeRetried reports whether a decision before the cut needs its mark kept, for a retry of its overtaken step.

@@ -51,8 +51,9 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	}
 	fromErr = cmp.Or(fromErr, w.reopen(p, o))
 	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
+	backOffs := p.backOffs(w.Cut)
 	for _, u := range newest {
-		if !w.forgets(p, u) || !u.MayHaveActed() {
+		if u.stepRunsAgain = w.runsStepAgain(p, u, o.Guard, backOffs); !w.forgets(p, u) || !u.MayHaveActed() {
 			continue
 		}
 		if w.Undone = append(w.Undone, u); choice.Choice() == history.RedoUndone && len(u.Tries) > 0 {
@@ -78,9 +79,22 @@ func (p *Past) WayBack(o Options) (Way, error) {
 }
 
 // forgets reports whether the code forgets an undo, and so takes its step for one in force. An undo from before the failure
-// is a part of the run's work, and the code must claim it like any other step.
+// is a part of the run's work, and the code must claim it like any other step, unless its step runs again.
 func (w *Way) forgets(p *Past, u *Undo) bool {
-	return p.RowOf(u.Since) >= w.failedIn || w.anew && u.Since > w.from.ID
+	return p.RowOf(u.Since) >= w.failedIn || w.anew && u.Since > w.from.ID || u.stepRunsAgain
+}
+
+// runsStepAgain reports whether the operator lets the step of an undo run again, which was given up behind the cut. A step
+// that has failed by itself keeps its failure; see [Plan.keepSettled].
+func (w *Way) runsStepAgain(p *Past, u *Undo, g *history.Guard, backOffs map[*Decision]backOff) bool {
+	if len(u.Tries) == 0 {
+		return false
+	}
+	last := p.Decisions[slices.Max(u.Tries)]
+	if last == nil || last.HasResult() || !g.Chooses(history.RunAgain, u.Tries[0], last.Name()) {
+		return false
+	}
+	return max(last.askedRow, last.CanceledRow) >= w.Cut && !last.Failed() || backOffs[last].retryDue && last.EndedIn() >= w.Cut
 }
 
 // wayToFailure returns the way to the first failure that still matters. If none does, the code itself has failed, and it

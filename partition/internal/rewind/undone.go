@@ -14,6 +14,8 @@ import (
 type Undo struct {
 	history.UndoNote
 	By []*Decision
+	// stepRunsAgain is set if the step may act anew. The old undo cannot stand for the undo of that.
+	stepRunsAgain bool
 }
 
 // AddUndo adds a decision to the undo that its note names.
