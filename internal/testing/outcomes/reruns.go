@@ -101,8 +101,8 @@ func (o *order) readPoints(id reprise.InstanceID, parent reprise.InstanceID) (al
 			}
 		}
 		p := byTry[first]
-		if byTry[e.ID] = p; p != nil && e.Body.Kind() == history.KindLocalTaskRun {
-			if p.ended = true; history.FailureIn(e.Body) == nil {
+		if byTry[e.ID] = p; p != nil { // a step has not ended while its last try runs
+			if p.ended = e.Body.Kind() == history.KindLocalTaskRun; p.ended && history.FailureIn(e.Body) == nil {
 				succeed(p, e)
 			}
 		}
