@@ -25,9 +25,6 @@ func (w *rewinding) keepReplies(inline int) error {
 	return nil
 }
 
-// OwesReplies reports whether the instance must still claim a reply to an update after a rewind.
-func (r *Record) OwesReplies() bool { return r.IsClaiming() && r.guard.claims.OwesReplies() }
-
 // claimReply takes the kept row of a reply, if it has one, and notes a difference in [Effects].otherReplies. id is its
 // decision, or [history.NoID].
 func (g *guarded) claimReply(id int32, u *history.UpdateCompleted) error {

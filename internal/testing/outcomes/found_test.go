@@ -450,3 +450,15 @@ func TestRewindRemembersALocalAttemptThatHasBegun(t *testing.T) {
 		check(t, Case{With: with, Programs: []Program{{Then: []Repair{{Do: Rewind}}, Steps: []Step{begun}}}})
 	}
 }
+
+// The operator names the step while the result of its retry is on its way.
+func TestRerunOfAStepWhoseRetryWasTerminated(t *testing.T) {
+	late := Step{Do: Charge, With: features{RetryWith, ScheduleToClose, AnswerLost}, Fates: []Fate{{Do: Terminate, At: Passed}}}
+	check(t, Case{With: features{Reruns, Workers}, Programs: []Program{{Number: 22, Then: []Repair{{Do: Rerun}}, Steps: []Step{late}}}})
+}
+
+// The old rules refuse an update that comes before its handler. The reply that the run owes is from the first rewind.
+func TestSecondRewindKeepsToAnOldReply(t *testing.T) {
+	steps := []Step{step(Charge, Local), step(Sleep), step(Update)}
+	check(t, Case{With: features{OldRules, Reruns}, Programs: []Program{{Number: 2, Then: []Repair{{Do: Rerun}, {Do: Interrupt}}, Steps: steps}}})
+}

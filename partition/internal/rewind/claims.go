@@ -193,7 +193,7 @@ func (m *Mark) MustBeClaimed(g *history.Guard) bool {
 func (c *Claims) Knows(m *Mark) bool { return c != nil && m != nil && m.rewind == c.rewind }
 
 // AllClaimed reports whether the run may end, or do something new.
-func (c *Claims) AllClaimed() bool { return c.StepsClaimed() && !c.OwesReplies() }
+func (c *Claims) AllClaimed() bool { return c.StepsClaimed() && len(c.replies) == 0 }
 
 // StepsClaimed is [Claims.AllClaimed] without the replies.
 func (c *Claims) StepsClaimed() bool { return len(c.unclaimed) == 0 && c.earlier == 0 }

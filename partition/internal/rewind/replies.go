@@ -44,6 +44,3 @@ func IsUnanswered(u *history.UpdateCompleted) bool {
 }
 
 func (m *Mark) isReply() bool { return m.Step.Kind == history.StepReply }
-
-// OwesReplies reports whether any of this rewind are unclaimed.
-func (c *Claims) OwesReplies() bool { return len(c.replies) > 0 }
