@@ -50,16 +50,7 @@ func (p *Past) WayBack(o Options) (Way, error) {
 		w.failedIn = w.from.Row + 1
 	}
 	fromErr = cmp.Or(fromErr, w.reopen(p, o))
-	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
-	backOffs := p.backOffs(w.Cut)
-	for _, u := range newest {
-		if u.stepRunsAgain = w.runsStepAgain(p, u, o.Guard, backOffs); !w.forgets(p, u) || !u.MayHaveActed() {
-			continue
-		}
-		if w.Undone = append(w.Undone, u); choice.Choice() == history.RedoUndone && len(u.Tries) > 0 {
-			w.Cut = min(w.Cut, p.RowOf(u.Tries[0]))
-		}
-	}
+	w.findUndone(p, o)
 	renewed, _ := w.findRenewed(p, o) // [Plan.MarkRedone] objects
 	p.messagesAfter(renewed, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
 	anyEndCounts := o.Guard.From != "" || o.KeepsCancellation && p.End.Status != history.Failed
@@ -78,6 +69,23 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	return w, cmp.Or(fromErr, err)
 }
 
+// findUndone sets [Way].Undone. A redo moves the cut, which may take back the cancellation of further steps.
+func (w *Way) findUndone(p *Past, o Options) {
+	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
+	backOffs := p.backOffs(w.Cut)
+	for cut := int64(-1); cut != w.Cut; {
+		cut, w.Undone = w.Cut, nil
+		for _, u := range newest {
+			if u.stepRunsAgain = w.runsStepAgain(p, u, o.Guard, backOffs); !w.forgets(p, u) || !u.MayHaveActed() {
+				continue
+			}
+			if w.Undone = append(w.Undone, u); o.Choice.Choice() == history.RedoUndone && len(u.Tries) > 0 {
+				w.Cut = min(w.Cut, p.RowOf(u.Tries[0]))
+			}
+		}
+	}
+}
+
 // forgets reports whether the code forgets an undo, and so takes its step for one in force. An undo from before the failure
 // is a part of the run's work, and the code must claim it like any other step, unless its step runs again.
 func (w *Way) forgets(p *Past, u *Undo) bool {
@@ -91,7 +99,8 @@ func (w *Way) runsStepAgain(p *Past, u *Undo, g *history.Guard, backOffs map[*De
 		return false
 	}
 	last := p.Decisions[slices.Max(u.Tries)]
-	if last == nil || last.HasResult() || !g.Chooses(history.RunAgain, u.Tries[0], last.Name()) {
+	chosen := func(try int32) bool { return g.Chooses(history.RunAgain, try, last.Name()) } // each try of a child has a number
+	if last == nil || last.HasResult() || !slices.ContainsFunc(u.Tries, chosen) {
 		return false
 	}
 	return max(last.askedRow, last.CanceledRow) >= w.Cut && !last.Failed() || backOffs[last].retryDue && last.EndedIn() >= w.Cut
