@@ -501,3 +501,47 @@ func TestStepThatRunsAgainIsUndoneAgain(t *testing.T) {
 		})
 	}
 }
+
+// Each try of a child has a number of its own in the plan. The undo is for all tries, so all must run again.
+func TestRetriedChildThatRunsAgainIsUndoneAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		present := reprise.NewOrchestrator[string, string]("kiosk.present")
+		twice := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Millisecond, c.Attempt < 2 })
+		r := reprise.NewRegistry()
+		reprise.Bind(r, present, func(o *reprise.Orchestration, in string) (string, error) {
+			if number, err := kioskNumber.Call(o, in); err != nil || number == "receipt-1" {
+				return "", errors.Join(err, errors.New("sold out"))
+			}
+			if _, err := kioskDo.Call(o, in); err != nil {
+				return "", err
+			}
+			return in, o.Sleep(time.Hour)
+		})
+		w := newKioskIn(r, t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+			if _, err := reprise.Step(o, s, kioskDo, kioskUndo, "stock").Await(o); err != nil {
+				return err
+			}
+			_ = o.Within(time.Second, func(o *reprise.Orchestration) (err error) { // the order needs no gift
+				var inner reprise.Saga
+				defer inner.Compensate(o, &err)
+				_, err = reprise.Step(o, &inner, present.With(twice), kioskUndo, "gift").Await(o)
+				return err
+			})
+			_, err := kioskDo.Call(o, "ship")
+			return err
+		}, "ship")
+		w.fails(kioskOrder, "stock gift -gift -stock")
+		w.breaks()
+		preview, err := w.Client().Preview(t.Context(), "order", client.Change{Action: history.Rewind, Undone: history.RedoUndone})
+		succeeds(t, err)
+		i := slices.IndexFunc(preview.Plan.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonOvertaken })
+		rewind := func(step string) error {
+			opts := decide(history.RunAgain, step)
+			opts.Undone = history.RedoUndone
+			opts.Guard = opts.Guard.With(history.Decision{Choice: history.Redo, Step: present.Name()}, history.Decision{Choice: history.Deliver, Step: present.Name()})
+			return w.Client().RewindWith(t.Context(), "order", opts)
+		}
+		w.refused(rewind(fmt.Sprint(preview.Plan.Steps[i].Number)), "add --run-again "+present.Name())
+		w.ends("order", rewind(present.Name()), history.Completed, "stock gift -gift ship")
+	})
+}
