@@ -466,7 +466,7 @@ func TestStepThatRunsAgainIsUndoneAgain(t *testing.T) {
 				r := reprise.NewRegistry()
 				reprise.Bind(r, gift, func(ctx context.Context, in string) (string, error) {
 					if key := reprise.Attempt(ctx).Key; rewound.Load() {
-						time.Sleep(c.takes) // simulated
+						time.Sleep(c.takes) // simulated; the step may outlast its time limit
 						_, err := w.act(key, in)
 						return in, cmp.Or(err, ctx.Err())
 					} else if !strings.Contains(name, "retry") {

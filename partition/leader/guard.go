@@ -13,7 +13,8 @@ import (
 // parkAtImpasse parks a guarded run instead of recording a turn after which it could not go on. It
 // reports whether it has dropped the turn.
 func (ep *episodes) parkAtImpasse(in *loadedInstance, j *job) (dropped bool, err error) {
-	refuses := func(u history.UnrecordedUpdate) bool { return u.Failure != nil } // that may differ from an old reply
+	// Even an empty turn may refuse an update whose caller has had a reply.
+	refuses := func(u history.UnrecordedUpdate) bool { return u.Failure != nil }
 	if !in.record.IsClaiming() || j.episode.Empty(j.request.Arrived) && !slices.ContainsFunc(j.episode.Unrecorded, refuses) {
 		return false, nil
 	}

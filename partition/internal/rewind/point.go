@@ -92,8 +92,8 @@ func (w *Way) forgets(p *Past, u *Undo) bool {
 	return p.RowOf(u.Since) >= w.failedIn || w.anew && u.Since > w.from.ID || u.stepRunsAgain
 }
 
-// runsStepAgain reports whether the operator lets the step of an undo run again, which was given up behind the cut. A step
-// that has failed by itself keeps its failure; see [Plan.keepSettled].
+// runsStepAgain reports whether the operator lets the step of an undo run again. That needs a step which the code has
+// canceled behind the cut, or whose retry was due. Any other one keeps its failure; see [Plan.keepSettled].
 func (w *Way) runsStepAgain(p *Past, u *Undo, g *history.Guard, backOffs map[*Decision]backOff) bool {
 	if len(u.Tries) == 0 {
 		return false
