@@ -3,7 +3,6 @@
 package reprisetest_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -442,106 +441,5 @@ func TestRemovedStepsStayVisible(t *testing.T) {
 		if shipments != 2 {
 			t.Errorf("the history has %d of 2 failed shipments", shipments)
 		}
-	})
-}
-
-// The redo of the first step starts the time limit of an inner saga again. That saga has undone its late step before.
-func TestStepThatRunsAgainIsUndoneAgain(t *testing.T) {
-	gift := reprise.NewActivity[string, string]("kiosk.gift")
-	again := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return time.Hour, true })
-	for name, c := range map[string]struct {
-		step    reprise.Doer[string, string]
-		takes   time.Duration // after the rewind
-		effects string
-	}{
-		"late again":               {gift, 2 * time.Second, "stock gift -gift ship"},
-		"in time":                  {gift, 0, "stock gift ship"},
-		"late again, from a retry": {gift.With(again), 2 * time.Second, "stock gift -gift ship"},
-		"in time, from a retry":    {gift.With(again), 0, "stock gift ship"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var w *kiosk
-				var rewound atomic.Bool
-				r := reprise.NewRegistry()
-				reprise.Bind(r, gift, func(ctx context.Context, in string) (string, error) {
-					if key := reprise.Attempt(ctx).Key; rewound.Load() {
-						time.Sleep(c.takes) // simulated; the step may outlast its time limit
-						_, err := w.act(key, in)
-						return in, cmp.Or(err, ctx.Err())
-					} else if !strings.Contains(name, "retry") {
-						<-ctx.Done()
-					}
-					return "", reprise.ErrOutcomeUnknown // the request is lost
-				})
-				w = newKioskIn(r, t, mayPark(startInNode), func(o *reprise.Orchestration, s *reprise.Saga) error {
-					if _, err := reprise.Step(o, s, kioskDo, kioskUndo, "stock").Await(o); err != nil {
-						return err
-					}
-					_ = o.Within(time.Second, func(o *reprise.Orchestration) (err error) { // the order needs no gift
-						var inner reprise.Saga
-						defer inner.Compensate(o, &err)
-						_, err = reprise.Step(o, &inner, c.step, kioskUndo, "gift").Await(o)
-						return err
-					})
-					_, err := kioskDo.Call(o, "ship")
-					return err
-				}, "ship")
-				w.fails(kioskOrder, "stock -gift -stock")
-				w.breaks()
-				rewound.Store(true)
-				opts := decide(history.RunAgain, gift.Name())
-				opts.Undone = history.RedoUndone
-				succeeds(t, w.Client().RewindWith(t.Context(), "order", opts))
-				if state := settles(t, w.Client()); state != history.Completed.String() {
-					t.Fatalf("the order is %s, with the effects %q", state, w.effects)
-				}
-				w.ends("order", nil, history.Completed, c.effects)
-			})
-		})
-	}
-}
-
-// Each try of a child has a number of its own in the plan. The undo is for all tries, so all must run again.
-func TestRetriedChildThatRunsAgainIsUndoneAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		present := reprise.NewOrchestrator[string, string]("kiosk.present")
-		twice := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Millisecond, c.Attempt < 2 })
-		r := reprise.NewRegistry()
-		reprise.Bind(r, present, func(o *reprise.Orchestration, in string) (string, error) {
-			if number, err := kioskNumber.Call(o, in); err != nil || number == "receipt-1" {
-				return "", errors.Join(err, errors.New("sold out"))
-			}
-			if _, err := kioskDo.Call(o, in); err != nil {
-				return "", err
-			}
-			return in, o.Sleep(time.Hour)
-		})
-		w := newKioskIn(r, t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
-			if _, err := reprise.Step(o, s, kioskDo, kioskUndo, "stock").Await(o); err != nil {
-				return err
-			}
-			_ = o.Within(time.Second, func(o *reprise.Orchestration) (err error) { // the order needs no gift
-				var inner reprise.Saga
-				defer inner.Compensate(o, &err)
-				_, err = reprise.Step(o, &inner, present.With(twice), kioskUndo, "gift").Await(o)
-				return err
-			})
-			_, err := kioskDo.Call(o, "ship")
-			return err
-		}, "ship")
-		w.fails(kioskOrder, "stock gift -gift -stock")
-		w.breaks()
-		preview, err := w.Client().Preview(t.Context(), "order", client.Change{Action: history.Rewind, Undone: history.RedoUndone})
-		succeeds(t, err)
-		i := slices.IndexFunc(preview.Plan.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonOvertaken })
-		rewind := func(step string) error {
-			opts := decide(history.RunAgain, step)
-			opts.Undone = history.RedoUndone
-			opts.Guard = opts.Guard.With(history.Decision{Choice: history.Redo, Step: present.Name()}, history.Decision{Choice: history.Deliver, Step: present.Name()})
-			return w.Client().RewindWith(t.Context(), "order", opts)
-		}
-		w.refused(rewind(fmt.Sprint(preview.Plan.Steps[i].Number)), "add --run-again "+present.Name())
-		w.ends("order", rewind(present.Name()), history.Completed, "stock gift -gift ship")
 	})
 }

@@ -76,7 +76,7 @@ func (w *Plan) settleLocals() {
 	}
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
 		inFailure := d.Row >= w.failedIn && d.Row <= last
-		if c := d.Local; c != nil && c.Last == d && !d.HasResult() && !w.losesRetry(d) {
+		if c := d.Local; c != nil && c.Last == d && !d.HasResult() && !w.losesRetry(d) && !d.undoesRerun() {
 			before := wentOn && !w.wrapped[d]
 			if w.point == history.PointChosen && w.from != nil {
 				before = d.ID < w.from.ID

@@ -11,7 +11,8 @@ import (
 )
 
 // No history tells a fallback from any other step. So a step without a result is overtaken if a later one may have acted,
-// unless the code has declared the two independent. Only the operator can let an overtaken step run.
+// unless the code has declared the two independent. So is a step whose undo the code remembers, because the outcome of that
+// undo would stand for the next one. Only the operator can let an overtaken step run.
 //
 // A child that has completed may have left a fallback or a refund to its parent. So if it goes back, the later steps of
 // the runs above it count, too. It cannot wait until these are claimed, because they need its result. So all that would
@@ -76,6 +77,7 @@ func (w *Plan) markOvertaken() {
 		tries[first] = append(tries[first], s)
 	}
 	var later followers
+	hasUndo := w.rememberedUndos()
 	if w.Followed || slices.ContainsFunc(w.earlier, func(m *Mark) bool { return m.MustBeClaimed(w.Guard) && !m.isReply() }) {
 		later.add(nil)
 	}
@@ -93,7 +95,7 @@ func (w *Plan) markOvertaken() {
 			if s.kind() == history.StepWait || m.IsForgottenUndo() {
 				continue
 			}
-			followed := acted || later.overtake(itemsOf(first)) // a later try has other keys
+			followed := acted || hasUndo[s.number()] || later.overtake(itemsOf(first)) // a later try has other keys
 			m.overtaken = m.Again && (followed && !s.completed() || w.Followed && m.Step.Before == history.WasUndone)
 			s.last().Followed = followed && s.completed() && s.last().Reopened
 			m.dormant = m.overtaken && !w.reruns(s)

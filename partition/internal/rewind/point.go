@@ -50,9 +50,12 @@ func (p *Past) WayBack(o Options) (Way, error) {
 		w.failedIn = w.from.Row + 1
 	}
 	fromErr = cmp.Or(fromErr, w.reopen(p, o))
-	w.findUndone(p, o)
-	renewed, _ := w.findRenewed(p, o) // [Plan.MarkRedone] objects
-	p.messagesAfter(renewed, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
+	for cut := int64(-1); cut != w.Cut; { // an earlier cut may take back the cancellation of further steps
+		cut = w.Cut
+		w.findUndone(p, o)
+		renewed, _ := w.findRenewed(p, o) // [Plan.MarkRedone] objects
+		p.messagesAfter(renewed, func(row int64, _ history.Event) { w.Cut = min(w.Cut, row) })
+	}
 	anyEndCounts := o.Guard.From != "" || o.KeepsCancellation && p.End.Status != history.Failed
 	if p.canceledIn() >= w.Cut || anyEndCounts && fromErr == nil && slices.ContainsFunc(p.Rows[w.Cut:], asksToEnd) {
 		if w.Uncancels = true; w.point == history.PointFailedStep {
@@ -69,19 +72,17 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	return w, cmp.Or(fromErr, err)
 }
 
-// findUndone sets [Way].Undone. A redo moves the cut, which may take back the cancellation of further steps.
+// findUndone sets [Undo].stepRunsAgain and [Way].Undone. It moves the cut to before the steps that are redone.
 func (w *Way) findUndone(p *Past, o Options) {
 	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
 	backOffs := p.backOffs(w.Cut)
-	for cut := int64(-1); cut != w.Cut; {
-		cut, w.Undone = w.Cut, nil
-		for _, u := range newest {
-			if u.stepRunsAgain = w.runsStepAgain(p, u, o.Guard, backOffs); !w.forgets(p, u) || !u.MayHaveActed() {
-				continue
-			}
-			if w.Undone = append(w.Undone, u); o.Choice.Choice() == history.RedoUndone && len(u.Tries) > 0 {
-				w.Cut = min(w.Cut, p.RowOf(u.Tries[0]))
-			}
+	w.Undone = nil
+	for _, u := range newest {
+		if u.stepRunsAgain = w.runsStepAgain(p, u, o.Guard, backOffs); !w.forgets(p, u) || !u.MayHaveActed() {
+			continue
+		}
+		if w.Undone = append(w.Undone, u); o.Choice.Choice() == history.RedoUndone && len(u.Tries) > 0 {
+			w.Cut = min(w.Cut, p.RowOf(u.Tries[0]))
 		}
 	}
 }
@@ -99,7 +100,10 @@ func (w *Way) runsStepAgain(p *Past, u *Undo, g *history.Guard, backOffs map[*De
 		return false
 	}
 	last := p.Decisions[slices.Max(u.Tries)]
-	chosen := func(try int32) bool { return g.Chooses(history.RunAgain, try, last.Name()) } // each try of a child has a number
+	chosen := func(id int32) bool { // the tries of an activity share a number, and those of a child do not
+		try := p.Decisions[id]
+		return try != nil && g.Chooses(history.RunAgain, try.firstTry().ID, try.Name())
+	}
 	if last == nil || last.HasResult() || !slices.ContainsFunc(u.Tries, chosen) {
 		return false
 	}

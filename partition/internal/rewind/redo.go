@@ -28,6 +28,7 @@ func (w *Way) findRenewed(p *Past, o Options) (renewed []renewal, refusal error)
 	for _, s := range steps {
 		undone[s.name()] = undone[s.name()] || undos[s.last().ID] != nil
 	}
+	w.firstUndone = nil
 	forgotten := make(map[*Undo]bool)
 	for _, u := range w.Undone {
 		forgotten[u] = true

@@ -39,6 +39,20 @@ func (u *Undo) isDone() bool {
 // MayHaveActed is false if each decision has clearly failed.
 func (u *Undo) MayHaveActed() bool { return slices.ContainsFunc(u.By, (*Decision).MayHaveActed) }
 
+// undoesRerun reports whether a decision belongs to the undo of a step that runs again.
+func (d *Decision) undoesRerun() bool { return d.Undo != nil && d.Undo.stepRunsAgain }
+
+// rememberedUndos returns the IDs of the tries whose undo the code does not forget, even if that has failed.
+func (w *Plan) rememberedUndos() map[int32]bool {
+	tries := make(map[int32]bool)
+	for _, u := range w.Past.Undos {
+		for _, id := range u.Tries {
+			tries[id] = !w.forgets(w.Past, u)
+		}
+	}
+	return tries
+}
+
 // gaveUpIn returns the episode in which the code failed. That is the last one, unless it has only ended its work
 // or undone steps since.
 func (p *Past) gaveUpIn() int64 { return min(p.windsDownFrom(), p.undoesFrom()) }
@@ -115,7 +129,8 @@ func (w *Plan) voidUndone() {
 func (w *Plan) keepSettled() {
 	later, overcome := make(map[*Tries]bool), w.Past.overcomeTries(w.wrapped)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
-		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn && !d.backOff.retryDue || !d.Void && (overcome[d] != nil || w.keepsFailure(d)))
+		wentOn := d.OutcomeRow < w.failedIn && !d.backOff.retryDue && !d.undoesRerun()
+		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (wentOn || !d.Void && (overcome[d] != nil || w.keepsFailure(d)))
 		if t := d.Tries; t != nil { // its last try decides
 			if !later[t] && d.Settled {
 				t.Failure = new(*d.Outcome)
