@@ -21,6 +21,7 @@ import (
 var (
 	kioskGift   = reprise.NewActivity[string, string]("kiosk.gift")
 	kioskUngift = reprise.NewActivity[string, string]("kiosk.ungift")
+	kioskPack   = reprise.NewActivity[string, string]("kiosk.pack")
 )
 
 // lateGift is an order with an inner saga that undoes its late step. The order fails later, and the redo of its first step
@@ -29,17 +30,28 @@ type lateGift struct {
 	retries   bool          // the gift is late between two tries, and not within one
 	takes     time.Duration // after the rewind
 	undoFails bool          // before the rewind
+	local     bool
+	raced     bool // a step cancels the gift instead of a timer, and the rewound run parks before both
 }
 
 // fails returns the kiosk of such an order after its failure. All works from then on.
 func (g lateGift) fails(t *testing.T) *kiosk {
 	var w *kiosk
 	var repaired atomic.Bool
-	var step reprise.Doer[string, string] = kioskGift
+	var opts []reprise.ActivityOption
 	if g.retries {
-		step = kioskGift.With(reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) {
+		opts = append(opts, reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) {
 			return time.Millisecond + time.Duration(c.Attempt-1)*time.Hour, true
 		}))
+	}
+	if g.local {
+		opts = append(opts, reprise.Local())
+	}
+	give := func(o *reprise.Orchestration) (err error) {
+		var inner reprise.Saga
+		defer inner.Compensate(o, &err)
+		_, err = reprise.Step(o, &inner, kioskGift.With(opts...), kioskUngift, "gift").Await(o)
+		return err
 	}
 	r := reprise.NewRegistry()
 	reprise.Bind(r, kioskUngift, func(ctx context.Context, in string) (string, error) { return w.act(reprise.Attempt(ctx).Key, "-"+in) })
@@ -53,16 +65,24 @@ func (g lateGift) fails(t *testing.T) *kiosk {
 		}
 		return "", reprise.ErrOutcomeUnknown // the request is lost
 	})
+	reprise.Bind(r, kioskPack, func(ctx context.Context, _ string) (string, error) {
+		time.Sleep(time.Second) // simulated; as long as the time limit of the gift
+		return reprise.Attempt(ctx).Key, nil
+	})
 	w = newKioskIn(r, t, mayPark(startInNode), func(o *reprise.Orchestration, s *reprise.Saga) error {
 		if _, err := reprise.Step(o, s, kioskDo, kioskUndo, "stock").Await(o); err != nil {
 			return err
 		}
-		_ = o.Within(time.Second, func(o *reprise.Orchestration) (err error) { // the order needs no gift
-			var inner reprise.Saga
-			defer inner.Compensate(o, &err)
-			_, err = reprise.Step(o, &inner, step, kioskUngift, "gift").Await(o)
-			return err
-		})
+		if g.raced {
+			_, _ = kioskNumber.Call(o, fmt.Sprint(repaired.Load()))
+			_ = o.Scope(func(o *reprise.Orchestration) error {
+				o.Go(func(o *reprise.Orchestration) { _ = give(o) })
+				_, err := reprise.Step(o, s, kioskPack, kioskPack, "").Await(o)
+				return err
+			})
+		} else {
+			_ = o.Within(time.Second, give) // the order needs no gift
+		}
 		if err := o.Sleep(time.Minute); err != nil || repaired.Load() {
 			return err
 		}
@@ -106,16 +126,17 @@ func TestStepThatRunsAgainIsUndoneAgain(t *testing.T) {
 		{takes: 2 * time.Second, retries: true}:                  "stock gift -gift",
 		{takes: 2 * time.Second, undoFails: true}:                "stock gift -gift",
 		{takes: 2 * time.Second, undoFails: true, retries: true}: "stock gift -gift",
-		{}:                "stock gift",
-		{retries: true}:   "stock gift",
-		{undoFails: true}: "stock gift",
+		{retries: true, local: true}:                             "stock gift",
+		{}:                                                       "stock gift",
+		{retries: true}:                                          "stock gift",
+		{undoFails: true}:                                        "stock gift",
 	} {
 		t.Run(fmt.Sprint(g), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := g.fails(t)
 				w.refused(w.redoWith(), "add --run-again "+kioskGift.Name())
 				w.refused(w.redoWith(history.Decision{Choice: history.Ignore, Step: kioskUngift.Name()}), "add --run-again "+kioskGift.Name())
-				w.completes(w.redoWith(history.Decision{Choice: history.RunAgain, Step: kioskGift.Name()}), effects)
+				w.completes(w.redoWith(history.Decision{Choice: history.RunAgain, Step: w.overtaken()}), effects)
 			})
 		})
 	}
@@ -126,6 +147,20 @@ func TestNumberOfAnUndoneStepBeatsItsName(t *testing.T) {
 		w := lateGift{retries: true}.fails(t)
 		all, one := history.Decision{Choice: history.RunAgain, Step: kioskGift.Name()}, history.Decision{Choice: history.KeepFailure, Step: w.overtaken()}
 		w.completes(w.redoWith(all, one), "stock")
+	})
+}
+
+func TestUndoneStepStaysUndoneAfterTheRunHasParked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := lateGift{raced: true, takes: 2 * time.Second}.fails(t)
+		w.parks(w.redoWith(history.Decision{Choice: history.KeepFailure, Step: kioskGift.Name()}), "stock")
+		again := history.Decision{Choice: history.RunAgain, Step: kioskGift.Name()}
+		guard := &history.Guard{Decisions: []history.Decision{again, {Choice: history.KeepResult, Step: kioskNumber.Name()}}}
+		preview, err := w.Client().Preview(t.Context(), "order", client.Change{Action: history.Rewind, Guard: guard})
+		if succeeds(t, err); !slices.Contains(preview.Plan.Unused, again) {
+			t.Errorf("the plan does not say that %v changes nothing: %+v", again, preview.Plan)
+		}
+		w.completes(w.Client().RewindWith(t.Context(), "order", client.RewindOptions{Guard: guard}), "")
 	})
 }
 

@@ -22,7 +22,7 @@ type Mark struct {
 	rewind uint64
 	// after is the first number of the later steps that must be claimed before it runs.
 	after int32
-	// overtaken is set if a later step may have replaced it; see overtaken.go.
+	// overtaken is set if a later step may have replaced or undone it; see overtaken.go.
 	overtaken bool
 	// dormant is set if such a step has failed before the cut. The history does not say whether a timer is its back-off,
 	// so the code may ask for it at any time, or never; see [Mark.Reopen].
@@ -99,10 +99,13 @@ func (m *Mark) IsForgottenUndo() bool { return m.Step.Reason == history.ReasonUn
 // IsDormant reports whether the step is from before the cut, and the code can at most retry it.
 func (m *Mark) IsDormant() bool { return m.dormant }
 
-// KeepsFailure reports whether the operator has chosen not to run the step again. m may be nil.
+// KeepsFailure reports whether the operator has chosen not to run the step again, or cannot choose that any more. m may be nil.
 func (m *Mark) KeepsFailure(g *history.Guard) bool {
-	return m != nil && m.Again && m.hasFailure() && m.Has(history.KeepFailure, g)
+	return m != nil && m.Again && m.hasFailure() && (m.staysUndone() || m.Has(history.KeepFailure, g))
 }
+
+// staysUndone reports whether the rewind has kept the undo of the step; see overtaken.go.
+func (m *Mark) staysUndone() bool { return m.Step.Reason == history.ReasonStaysUndone }
 
 // hasFailure is false for a step that is redone.
 func (m *Mark) hasFailure() bool {

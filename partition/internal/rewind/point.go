@@ -100,9 +100,9 @@ func (w *Way) runsStepAgain(p *Past, u *Undo, g *history.Guard, backOffs map[*De
 		return false
 	}
 	last := p.Decisions[slices.Max(u.Tries)]
-	chosen := func(id int32) bool { // the tries of an activity share a number, and those of a child do not
+	chosen := func(id int32) bool {
 		try := p.Decisions[id]
-		return try != nil && g.Chooses(history.RunAgain, try.firstTry().ID, try.Name())
+		return try != nil && g.Chooses(history.RunAgain, p.numberOf(try, u), try.Name())
 	}
 	if last == nil || last.HasResult() || !slices.ContainsFunc(u.Tries, chosen) {
 		return false

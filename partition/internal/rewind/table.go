@@ -154,7 +154,7 @@ func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision
 	for _, d := range g.With().Decisions {
 		alone := &history.Guard{Decisions: []history.Decision{d}}
 		applies := func(m *Mark) bool {
-			named := m.Has(d.Choice, alone)
+			named := m.Has(d.Choice, alone) && (d.Choice != history.RunAgain || !m.staysUndone())
 			if m.Step.Kind == history.StepWait {
 				return named && (d.Choice == history.Redo || d.Choice == history.KeepResult)
 			} else if d.Choice == history.Redo || d.Choice == history.RunAgain && m.IsRedone() {

@@ -39,6 +39,12 @@ func (u *Undo) isDone() bool {
 // MayHaveActed is false if each decision has clearly failed.
 func (u *Undo) MayHaveActed() bool { return slices.ContainsFunc(u.By, (*Decision).MayHaveActed) }
 
+// numberOf returns the number that a try of an undone step has in the plan. Only the tries of an activity share theirs.
+func (p *Past) numberOf(try *Decision, u *Undo) int32 {
+	shares := func(id int32) bool { return p.Decisions[id] != nil && p.Decisions[id].firstTry() == try.firstTry() }
+	return u.Tries[slices.IndexFunc(u.Tries, shares)]
+}
+
 // undoesRerun reports whether a decision belongs to the undo of a step that runs again.
 func (d *Decision) undoesRerun() bool { return d.Undo != nil && d.Undo.stepRunsAgain }
 

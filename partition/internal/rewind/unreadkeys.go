@@ -2,7 +2,6 @@ package rewind
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/shell"
@@ -35,8 +34,7 @@ func (p *Past) refuseUnreadKeys(undone []*Undo, o Options) (err error) {
 		if last == nil || !last.mayIgnoreRedo() {
 			continue
 		}
-		isTry := func(id int32) bool { return p.Decisions[id] != nil && p.Decisions[id].firstTry() == last.firstTry() }
-		if number := u.Tries[slices.IndexFunc(u.Tries, isTry)]; o.Guard.Chooses(history.Redo, number, last.Name()) {
+		if o.Guard.Chooses(history.Redo, p.numberOf(last, u), last.Name()) {
 			continue
 		}
 		why := "its function has not read its idempotency key, as far as the history tells"
