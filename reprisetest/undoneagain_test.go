@@ -78,7 +78,7 @@ func (g lateGift) fails(t *testing.T) *kiosk {
 			_ = o.Scope(func(o *reprise.Orchestration) error {
 				o.Go(func(o *reprise.Orchestration) { _ = give(o) })
 				_, err := reprise.Step(o, s, kioskPack, kioskPack, "").Await(o)
-				return err
+				return cmp.Or(err, errors.New("too late for a gift"))
 			})
 		} else {
 			_ = o.Within(time.Second, give) // the order needs no gift
@@ -162,6 +162,53 @@ func TestUndoneStepStaysUndoneAfterTheRunHasParked(t *testing.T) {
 		}
 		w.completes(w.Client().RewindWith(t.Context(), "order", client.RewindOptions{Guard: guard}), "")
 	})
+}
+
+// The run goes back to a step that began while the gift waited for its retry. That is due before the step ends again.
+func TestUndoneStepIsRetriedOnlyAfterADecision(t *testing.T) {
+	for _, opts := range [][]reprise.ActivityOption{nil, {reprise.Local()}} {
+		for effects, decisions := range map[string][]history.Decision{"pack": nil, "gift -gift pack": {{Choice: history.RunAgain, Step: kioskGift.Name()}}} {
+			t.Run(fmt.Sprint(len(opts), effects), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					var w *kiosk
+					var repaired atomic.Bool
+					r := reprise.NewRegistry()
+					reprise.Bind(r, kioskGift, func(ctx context.Context, in string) (string, error) {
+						if key := reprise.Attempt(ctx).Key; repaired.Load() {
+							_, _ = w.act(key, in)
+						}
+						return "", reprise.ErrOutcomeUnknown
+					})
+					reprise.Bind(r, kioskPack, func(ctx context.Context, _ string) (string, error) {
+						if repaired.Load() {
+							time.Sleep(90 * time.Second) // simulated; longer than the back-off
+						}
+						return reprise.Attempt(ctx).Key, nil
+					})
+					gift := kioskGift.With(append(opts, reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return time.Minute, true }))...)
+					w = newKioskIn(r, t, mayPark(startInNode), func(o *reprise.Orchestration, s *reprise.Saga) error {
+						_ = o.Scope(func(o *reprise.Orchestration) error {
+							o.Go(func(o *reprise.Orchestration) {
+								var inner reprise.Saga
+								var err error
+								defer inner.Compensate(o, &err)
+								_, err = reprise.Step(o, &inner, gift, kioskUndo, "gift").Await(o)
+							})
+							_ = o.Sleep(time.Second)
+							_, err := reprise.Step(o, s, kioskPack, kioskPack, "").Await(o)
+							return cmp.Or(err, errors.New("too late for a gift"))
+						})
+						_, err := kioskDo.Call(o, "pack")
+						return err
+					}, "pack")
+					w.fails(kioskOrder, "-gift")
+					w.breaks()
+					repaired.Store(true)
+					w.completes(w.redoWith(decisions...), effects)
+				})
+			})
+		}
+	}
 }
 
 // Each try of a child has a number of its own in the plan. The undo is for all tries, so all must run again.

@@ -101,7 +101,7 @@ func (m *Mark) IsDormant() bool { return m.dormant }
 
 // KeepsFailure reports whether the operator has chosen not to run the step again, or cannot choose that any more. m may be nil.
 func (m *Mark) KeepsFailure(g *history.Guard) bool {
-	return m != nil && m.Again && m.hasFailure() && (m.staysUndone() || m.Has(history.KeepFailure, g))
+	return m != nil && m.Again && (m.staysUndone() || m.hasFailure() && m.Has(history.KeepFailure, g))
 }
 
 // staysUndone reports whether the rewind has kept the undo of the step; see overtaken.go.

@@ -13,8 +13,8 @@ import (
 // No history tells a fallback from any other step. So a step without a result is overtaken if a later one may have acted,
 // unless the code has declared the two independent. Only the operator can let an overtaken step run.
 //
-// A step never runs again while the code remembers its undo, because the outcome of that would stand for the next undo. So
-// it is overtaken, too. Either the operator lets it run, and the rewind forgets the undo; or it stays undone for good.
+// If the code remembers the undo of a step, the outcome of that would stand for the next undo. So such a step is overtaken,
+// too. Either the operator lets it run with the rewind, which then forgets the undo; or it stays undone for good.
 //
 // A child that has completed may have left a fallback or a refund to its parent. So if it goes back, the later steps of
 // the runs above it count, too. It cannot wait until these are claimed, because they need its result. So all that would
@@ -101,7 +101,8 @@ func (w *Plan) markOvertaken() {
 			m.overtaken = m.Again && (followed && !s.completed() || w.Followed && m.Step.Before == history.WasUndone)
 			s.last().Followed = followed && s.completed() && s.last().Reopened
 			m.dormant = m.overtaken && !w.reruns(s)
-			if m.overtaken && hasUndo[s.number()] && (m.dormant || !m.NeedsDecision(w.Guard)) {
+			knownRetry := s[0].Tries != nil || s[0].Local != nil // that of a child or a call looks like a new step
+			if m.overtaken && hasUndo[s.number()] && (m.dormant && knownRetry || !m.dormant && !m.NeedsDecision(w.Guard)) {
 				m.Step.Reason = history.ReasonStaysUndone
 			}
 			gone := s.last().Void && m.Step.Before == history.WasUndone || w.Held[s.number()] && s.first().Row < w.Cut && s.last().Outcome == nil
