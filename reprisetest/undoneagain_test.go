@@ -211,6 +211,30 @@ func TestUndoneStepIsRetriedOnlyAfterADecision(t *testing.T) {
 	}
 }
 
+// Another timer has begun with the back-off of the gift, and still runs when the order fails.
+func TestStepThatWasUndoneBeforeThePointStaysSo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, kioskGift, func(context.Context, string) (string, error) { return "", reprise.ErrOutcomeUnknown })
+		w := newKioskIn(r, t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			failed := false
+			gift := kioskGift.With(reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { failed = true; return time.Minute, true }))
+			o.Go(func(o *reprise.Orchestration) { _ = errors.Join(o.WaitUntil(func() bool { return failed }), o.Sleep(time.Hour)) })
+			_ = o.Within(time.Second, func(o *reprise.Orchestration) (err error) {
+				var inner reprise.Saga
+				defer inner.Compensate(o, &err)
+				_, err = reprise.Step(o, &inner, gift, kioskUndo, "gift").Await(o)
+				return err
+			})
+			_, err := kioskDo.Call(o, "ship")
+			return err
+		}, "ship")
+		w.fails(kioskOrder, "-gift")
+		w.breaks()
+		w.completes(w.decide(history.RunAgain, kioskGift.Name()), "ship")
+	})
+}
+
 // Each try of a child has a number of its own in the plan. The undo is for all tries, so all must run again.
 func TestRetriedChildThatRunsAgainIsUndoneAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

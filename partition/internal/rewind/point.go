@@ -107,8 +107,8 @@ func (w *Way) runsStepAgain(p *Past, u *Undo, g *history.Guard, backOffs map[*De
 	if last == nil || last.HasResult() || !slices.ContainsFunc(u.Tries, chosen) {
 		return false
 	}
-	retry := backOffs[last]
-	return max(last.askedRow, last.CanceledRow) >= w.Cut && !last.Failed() || retry.retryDue && (retry.atCut || last.EndedIn() >= w.Cut)
+	waitsAtCut := backOffs[last].atCut && p.RowOf(u.Since) >= w.Cut // the open timer may be another one
+	return max(last.askedRow, last.CanceledRow) >= w.Cut && !last.Failed() || backOffs[last].retryDue && (waitsAtCut || last.EndedIn() >= w.Cut)
 }
 
 // wayToFailure returns the way to the first failure that still matters. If none does, the code itself has failed, and it
