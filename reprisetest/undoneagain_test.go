@@ -219,7 +219,9 @@ func TestStepThatWasUndoneBeforeThePointStaysSo(t *testing.T) {
 		w := newKioskIn(r, t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			failed := false
 			gift := kioskGift.With(reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { failed = true; return time.Minute, true }))
-			o.Go(func(o *reprise.Orchestration) { _ = errors.Join(o.WaitUntil(func() bool { return failed }), o.Sleep(time.Hour)) })
+			o.Go(func(o *reprise.Orchestration) {
+				_ = errors.Join(o.WaitUntil(func() bool { return failed }), o.Sleep(time.Hour))
+			})
 			_ = o.Within(time.Second, func(o *reprise.Orchestration) (err error) {
 				var inner reprise.Saga
 				defer inner.Compensate(o, &err)
