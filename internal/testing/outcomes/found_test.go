@@ -462,3 +462,9 @@ func TestSecondRewindKeepsToAnOldReply(t *testing.T) {
 	steps := []Step{step(Charge, Local), step(Sleep), step(Update)}
 	check(t, Case{With: features{OldRules, Reruns}, Programs: []Program{{Number: 2, Then: []Repair{{Do: Rerun}, {Do: Interrupt}}, Steps: steps}}})
 }
+
+// The rewind stops the run while a request is on its way, and its step gets another ID. The operator keeps its failure.
+func TestUndoWaitsForAFunctionFromBeforeTheRewind(t *testing.T) {
+	steps := []Step{step(Signal), step(Charge, Slow), step(Charge, Local), {Do: Parallel, Steps: []Step{step(Charge, Lengthy), step(Signal)}}, step(Event)}
+	check(t, Case{With: features{OldRules, Reruns, Workers}, Programs: []Program{{Number: 32, Then: []Repair{{Do: Interrupt, Back: 21}}, Steps: steps}}})
+}
