@@ -13,7 +13,8 @@ import (
 // A grace is a timer that fires early when no function of its step runs any more. The leader has forgotten the
 // attempts of that step, so it asks the nodes. If it cannot, the timer fires when it is due.
 //
-// A rewind can give a step another ID while its old function runs on. So in a rewound run, all functions count.
+// A rewind can give a step another ID while its old function runs on. So all functions of a rewound run count, until the
+// old ones have had their time.
 //
 // A host that has gone silent may run whatever had begun by then. The graces of such steps go on until it is back.
 
@@ -41,14 +42,14 @@ type graces struct {
 	asking bool
 	pause  time.Duration
 	next   time.Duration // by the loop's uptime
+	// lastRewind is the uptime at the last one in the partition. The previous leader may have made one just before 0.
+	lastRewind time.Duration
 }
 
 type grace struct {
 	partition.Timer
 	// quiet is set if the last round has found no function. One round can miss an attempt that moves between nodes.
 	quiet bool
-	// ofRun is set once the leader has seen that all functions of the run count.
-	ofRun bool
 	// before is a moment of this process before which the step is known to have begun, or zero.
 	before time.Time
 }
@@ -59,21 +60,7 @@ func (g grace) activity() contract.AttemptID {
 	if g.Step.Child != "" {
 		return contract.AttemptID{Hub: g.Address.Hub, Instance: g.Step.Child, TaskID: history.NoID}
 	}
-	id := contract.AttemptID{Hub: g.Address.Hub, Instance: g.Address.ID, TaskID: g.Step.TaskID}
-	if g.ofRun {
-		id.TaskID = history.NoID
-	}
-	return id
-}
-
-// widen makes a grace watch all functions of its run, if that was rewound. It reports whether it has changed the grace.
-func (g *grace) widen(s partition.Reader) (bool, error) {
-	if g.ofRun || g.Kind != partition.UserTimer || g.Step.Child != "" {
-		return false, nil
-	}
-	r, err := partition.ReadRecord(s, g.Address)
-	g.ofRun = r != nil && r.HistoryOf != ""
-	return g.ofRun, err
+	return contract.AttemptID{Hub: g.Address.Hub, Instance: g.Address.ID, TaskID: g.Step.TaskID}
 }
 
 // watch watches a timer if it is a grace. It does no harm to watch one twice.
@@ -113,8 +100,18 @@ func (ts *timers) gracesDue() time.Duration {
 func (ts *timers) askForFunctions() error {
 	gs := &ts.graces
 	ids := make([]contract.AttemptID, min(len(gs.line), gracesPerRound))
-	for i := range ids {
-		ids[i] = gs.line[i].activity()
+	afterRewind := ts.uptime-gs.lastRewind < history.QueueGrace
+	for i, g := range gs.line[:len(ids)] {
+		if ids[i] = g.activity(); !afterRewind || g.Kind != partition.UserTimer {
+			continue
+		}
+		r, err := partition.ReadRecord(&ts.state, g.Address)
+		if err != nil {
+			return err
+		}
+		if r != nil && r.HistoryOf != "" {
+			ids[i].TaskID = history.NoID
+		}
 	}
 	gs.asking = true
 	ts.cfg.TraceFunctions(ids, func(traces []FunctionTrace) {
@@ -143,11 +140,6 @@ func (traces foundFunctions) handle(l *loop) error {
 		runs, err := l.timers.mayRun(&g, traces[i], decided)
 		if err != nil {
 			return err
-		}
-		if !runs && !g.quiet { // a wider grace needs a new answer
-			if runs, err = g.widen(&l.state); err != nil {
-				return err
-			}
 		}
 		switch quiet := !runs && !l.activities.recovery.surveys(g.Address.Hub) && !l.holdsAttempts(); {
 		case armed == nil || !g.Due.After(l.now): // then it may have fired already

@@ -11,6 +11,7 @@ import (
 
 // writeRewind counts the memory of a rewind, and stages it if the run is large. The partition waits meanwhile.
 func (ep *episodes) writeRewind(in *loadedInstance, o partition.RewindOptions) (fx partition.Effects, err error) {
+	ep.timers.graces.lastRewind = ep.uptime
 	s := struct {
 		partition.Store
 		*rewindMemory
