@@ -42,7 +42,8 @@ type graces struct {
 	asking bool
 	pause  time.Duration
 	next   time.Duration // by the loop's uptime
-	// lastRewind is the uptime at the last one in the partition. The previous leader may have made one just before 0.
+	// lastRewind is the uptime at which any run was last rewound. It begins at 0, because the previous leader may just
+	// have rewound one.
 	lastRewind time.Duration
 }
 

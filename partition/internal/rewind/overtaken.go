@@ -101,7 +101,7 @@ func (w *Plan) markOvertaken() {
 			m.overtaken = m.Again && (followed && !s.completed() || w.Followed && m.Step.Before == history.WasUndone)
 			s.last().Followed = followed && s.completed() && s.last().Reopened
 			m.dormant = m.overtaken && !w.reruns(s)
-			knownRetry := s[0].Tries != nil || s[0].Local != nil // that of a child or a call looks like a new step
+			knownRetry := s[0].Tries != nil || s[0].Local != nil // the retry of a child or a call looks like a new step
 			if m.overtaken && hasUndo[s.number()] && (m.dormant && knownRetry || !m.dormant && !m.NeedsDecision(w.Guard)) {
 				m.Step.Reason = history.ReasonStaysUndone
 			}
